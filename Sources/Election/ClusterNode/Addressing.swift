@@ -19,6 +19,9 @@ package struct Destinations: Hashable, Sendable {
   /// Members that may run, heard or not: all but those of which the last word was that they end. One bit each.
   package var unended: UInt64 = 0
 
+  /// No heartbeat can leave, and none is needed: the peer asks for the VIPs on their own link.
+  var holdsWithoutCarrier: Bool = false
+
   package init() {}
 }
 
@@ -41,6 +44,7 @@ package struct Refusals: Sendable {
     } else if isRefused, destinations.living != 0 {
       isSilenced = true
     }
+    if destinations.holdsWithoutCarrier { return true }
     return destinations.living == 0 ? !isSilenced : toGroup || toMembers & destinations.living != 0
   }
 }
@@ -49,6 +53,8 @@ extension NodeCore {
   func addressed(now: Instant) -> Destinations {
     var destinations = Destinations()
     destinations.group = configuration.transport == .multicast
+    destinations.holdsWithoutCarrier =
+      !hasCarrier && (0..<vipCount).contains { goesByAnswers($0) && vips[$0].isClaimed }
     // A goodbye is said once and must not be missed.
     let addressesAll = !destinations.group || goodbyeWanted
     for slot in 0..<memberCount {

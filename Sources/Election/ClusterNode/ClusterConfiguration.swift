@@ -35,12 +35,16 @@ package struct ClusterConfiguration: Sendable {
     package var addresses: UInt32
     /// The service that it follows, as `Service.thing`; 0: none. `lease` is the service's then.
     package var service: UInt64
+    /// Its holder responds to ARP or neighbour discovery on a link without heartbeats.
+    package var hasOwnLink: Bool
 
     package init(
       name: String, prefer: [NodeName]? = nil, failback: FailbackRule = .never, isConditional: Bool = false,
       announce: TimeSpan = .seconds(60), isGated: Bool = false,
-      keepsConnections: Bool = false, lease: TimeSpan? = nil, addresses: UInt32 = 0, service: UInt64 = 0
+      keepsConnections: Bool = false, lease: TimeSpan? = nil, addresses: UInt32 = 0, service: UInt64 = 0,
+      hasOwnLink: Bool = false
     ) {
+      self.hasOwnLink = hasOwnLink
       self.service = service
       self.addresses = addresses
       self.lease = lease

@@ -34,12 +34,17 @@ extension NodeCore {
       guard vips[vip.value].isConfigured, vips[vip.value].hasCarrier != up else { break }
       vips[vip.value].hasCarrier = up
       if up { vips[vip.value].forgetAddressFailures() }
+      if !hasCarrier { dropAll(cause: .noCarrier, now: now, effects: &effects) }
+      // The switch's port may not forward yet.
+      if goesByAnswers(vip.value) { noteAnswer(for: vip, lasting: configuration.aloneAfter, now: now) }
       changedStanding()
     case .hardwareAddressChanged(let vip):
       guard vips[vip.value].announcements.next != .distantFuture else { break }
       vips[vip.value].announcements.startBurst(now: now)
       step(vip, now: now, effects: &effects)
-    case .answeredElsewhere(let vip): noteAnswer(for: vip, now: now)
+    case .answeredElsewhere(let vip):
+      if keepsWithoutCarrier(vip.value) { drop(vip, cause: .noCarrier, now: now, effects: &effects) }
+      noteAnswer(for: vip, now: now)
     case .disputed(let vip, let member): yieldIfCutOff(vip, to: member, now: now, effects: &effects)
     case .intentsDigest(let digest): intentsDigest = digest
     case .service(let order): handle(order, now: now, effects: &effects)
@@ -72,7 +77,9 @@ extension NodeCore {
       for slot in 0..<vipCount { vips[slot].forgetAddressFailures() }
       beginListening(now: now)
     } else {
+      (isEchoed, listeningSince) = (false, now)
       dropAll(cause: .noCarrier, now: now, effects: &effects)
+      for slot in 0..<vipCount where goesByAnswers(slot) { noteAnswer(for: VIPIndex(slot), now: now) }
     }
     changedStanding()
   }

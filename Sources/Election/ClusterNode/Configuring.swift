@@ -11,6 +11,7 @@ extension NodeCore {
     precondition(new.node == configuration.node, "a node does not change its name while it runs")
     guard !hasExited else { return }
     configure(new, now: now, effects: &effects)
+    if !hasCarrier { dropAll(cause: .noCarrier, now: now, effects: &effects) }
     // Judged by `advance`, when the shell knows what the slots mean.
     evaluateAllWanted = true
     sendWanted = true
@@ -132,6 +133,7 @@ extension NodeCore {
       vips[slot].isConditional = vip.isConditional
       vips[slot].announce = vip.announce
       vips[slot].isGated = vip.isGated
+      vips[slot].hasOwnLink = vip.hasOwnLink
       // The next holder of a lease takes nothing over from the last one.
       vips[slot].keepsConnections = vip.isGated && vip.keepsConnections && vip.lease == nil
       configureLease(slot, vip.lease, before: before, now: now)

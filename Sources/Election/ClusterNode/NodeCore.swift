@@ -165,7 +165,7 @@ struct NodeCore: ~Copyable {
     if !mayHold, !faults.contains(.witnessAcquires) { return .notVoter }
     // One that follows a service goes where that is led, and the service leaves a node that is being drained.
     if draining, record.service == nil, !faults.contains(.drainingAcquires) { return .draining }
-    if !hasCarrier { return .noCarrier }
+    if !hasCarrier, !goesByAnswers(vip.value) { return .noCarrier }
     if !record.hasCarrier, !faults.contains(.vipCarrierIgnored) { return .noCarrier }
     if let failedUntil = record.failedUntil, now < failedUntil { return .addressFailed }
     if listening, !record.isClaimed { return .starting }

@@ -208,6 +208,7 @@ extension NodeCore {
       // Its release is under way already. The successor is told when the address has gone, as ever: the cable may be
       // back sooner.
       if case .removing = vips[slot].phase { continue }
+      if cause == .noCarrier, keepsWithoutCarrier(slot) { continue }
       drop(VIPIndex(slot), cause: cause, now: now, effects: &effects)
     }
   }

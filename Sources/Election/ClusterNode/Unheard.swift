@@ -14,6 +14,8 @@ import Wire
 extension NodeCore {
   /// Outlasts a few lost probes, and a failover among the other members.
   private static let answerMemory = TimeSpan.seconds(3)
+  /// Without heartbeats, the member with the later name waits this much longer, and so sees the other's claim.
+  private static let secondTurn: TimeSpan = .seconds(1)
 
   /// `alone_after: 0s` is the way out on a network that answers for unused addresses.
   private var heedsAnswers: Bool { mayHold && otherMemberCount > 0 && configuration.aloneAfter > .zero }
@@ -28,10 +30,20 @@ extension NodeCore {
     return true
   }
 
-  mutating func noteAnswer(for vip: VIPIndex, now: Instant) {
+  /// A direct cable loses its carrier at both ends, also when one member loses power. So a pair then goes by the responses on the
+  /// VIP's own link: a standby takes a VIP that has none, and a holder yields to any other claim.
+  func goesByAnswers(_ slot: Int) -> Bool {
+    !hasCarrier && heedsAnswers && otherMemberCount == 1 && vips[slot].hasOwnLink && vips[slot].lease == nil
+      && vips[slot].hasCarrier
+  }
+
+  func keepsWithoutCarrier(_ slot: Int) -> Bool { goesByAnswers(slot) && vips[slot].phase == .holding }
+
+  mutating func noteAnswer(for vip: VIPIndex, lasting span: TimeSpan = .zero, now: Instant) {
     let slot = vip.value
     guard looksForHolders, vips[slot].isConfigured, !vips[slot].isClaimed else { return }
-    let until = now + max(Self.answerMemory, longestDetection)
+    let isSecond: Bool = goesByAnswers(slot) && configuration.members.contains { $0.name < configuration.node }
+    let until = now + max(Self.answerMemory, longestDetection, span) + (isSecond ? Self.secondTurn : .zero)
     vips[slot].heldUnheardUntil = max(vips[slot].heldUnheardUntil ?? until, until)
     noteStep(slot)
   }

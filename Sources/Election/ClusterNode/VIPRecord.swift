@@ -37,6 +37,7 @@ struct VIPRecord: Sendable {
   var requirements = RequirementVerdict.unknown
   var announce = TimeSpan.seconds(60)
   var isGated = false
+  var hasOwnLink: Bool = false
   var keepsConnections = false
   /// See `Command.requirements`.
   var isUnrouted = false

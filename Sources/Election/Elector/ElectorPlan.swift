@@ -65,6 +65,8 @@ struct ElectorPlan: Sendable {
     tokens = configuration.keys.map {
       .init(secret: KeyDerivation.derive(.tunnel, from: $0, byteCount: SteeringTunnel.Token.secretByteCount))
     }
+    // Such addresses are gated by heartbeats alone.
+    let servesAsStandby: Bool = configuration.vips.contains { $0.isServedByStandbys || $0.isOnEveryVoter }
     cluster = ClusterConfiguration(
       clusterName: configuration.clusterName, node: configuration.node, heartbeat: configuration.heartbeat,
       deadAfter: configuration.deadAfter, aloneAfter: configuration.aloneAfter,
@@ -80,7 +82,8 @@ struct ElectorPlan: Sendable {
             ? hasTunnel && !$0.isOnEveryVoter
             : Self.pathOfConnections(of: $0, configuration) != nil || offPath[$0.name] != nil,
           lease: $0.lease,
-          addresses: Self.digest(of: $0), service: Self.service(of: $0, configuration))
+          addresses: Self.digest(of: $0), service: Self.service(of: $0, configuration),
+          hasOwnLink: $0.usesARP && !configuration.interfaces.contains($0.interface) && !servesAsStandby)
       },
       services: (configuration.services ?? []).map {
         .init(name: $0.slotName, lease: $0.lease, node: configuration.node, prefer: $0.prefer)

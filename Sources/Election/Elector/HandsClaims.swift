@@ -40,6 +40,11 @@ extension Hands {
         announce(VIPIndex(slot))
       }
       guard claims[slot].takeProbe(heldSince: since, now: now) else { continue }
+      // Without heartbeats, a second holder yields to this announcement, which also brings its clients here.
+      guard hasCarrier else {
+        announce(VIPIndex(slot))
+        continue
+      }
       // The response to an IPv6 probe goes to all nodes, and draws the clients to the other machine.
       let mayYield = isCutOff && claims[slot].member != nil
       for address in addresses where mayYield || address.prefix.address.family == .v4 {
@@ -123,6 +128,10 @@ extension Hands {
     }
     guard let slot else { return noteHolder(claim, interface: interface, now: now) }
     guard let since = acquiringSince[slot], now >= since + ForeignClaims.grace else { return }
+    guard hasCarrier else {
+      if search.noteAnswer(slot: slot, now: now) != .tooSoon { tellNode(.command(.answeredElsewhere(VIPIndex(slot)))) }
+      return
+    }
     let count = claims[slot].note(claim.claimant, now: now)
     // Only a fresh claim makes this node yield, so two cut-off holders do not both let go.
     if isCutOff, let member = claims[slot].member {
@@ -153,7 +162,7 @@ extension Hands {
     {
       let answer = search.noteAnswer(slot: slot, now: now)
       if answer != .tooSoon { tellNode(.command(.answeredElsewhere(VIPIndex(slot)))) }
-      guard answer == .first else { continue }
+      guard answer == .first, hasCarrier else { continue }
       reporter.event(
         .warning, subject: vip.name,
         cause:
