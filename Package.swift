@@ -211,8 +211,8 @@ let targets: [[Target]] = [
       module(
         "ServicesFeature",
         [
-          "APIModel", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "PostgreSQL", "Primitives", "Quorum",
-          "Services", "Settings", .product(name: "Logging", package: "swift-log"),
+          "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "PostgreSQL", "Primitives",
+          "Quorum", "Services", "Settings", .product(name: "Logging", package: "swift-log"),
         ]),
       tests(
         "ServicesFeatureTests",

@@ -48,6 +48,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package static let maximumSlotCount = 32
   /// Further libraries and settings are left out.
   package static let maximumNameCount = 32
+  /// A machine with more extensions lists none.
+  package static let maximumExtensionCount: Int = 256
 
   package var timeline: UInt32?
   /// Of a replica: how far it has replayed.
@@ -79,6 +81,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var hasArchiveCommand: Bool?
   /// shared_preload_libraries, by its files.
   package var preloadedLibraries: [String]?
+  /// The extensions whose files this machine has.
+  package var extensions: [String]?
   /// The names of the settings that an operator has made by ALTER SYSTEM.
   package var alteredSettings: [String]?
   /// The first reason why it would not start again.
@@ -104,6 +108,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     case hasTLS = "tls"
     case hasArchiveCommand = "archive_command"
     case preloadedLibraries = "preloaded_libraries"
+    case extensions
     case alteredSettings = "altered_settings"
     case startError = "start_error"
     case accessRulesDigest = "access_rules_digest"

@@ -73,7 +73,7 @@ import Testing
     ],
     "API": agentKit.union(["Cryptography", "TLS"]),
     "Agent": agentKit.union(["API", "Cryptography", "Gate", "Intents", "Quorum", "Wire"]),
-    "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography"]),
+    "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
     "ZoneFeature": agentKit.union(["Zone", "Intents", "Cryptography", "TLS"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),

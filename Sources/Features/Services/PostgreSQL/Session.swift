@@ -46,6 +46,8 @@ final class Session {
   var archiveHungAt: UInt64?
   /// Since then the disk has been full, while the server led or followed nobody.
   var fullDisk: (role: CopyReport.Role, since: Instant)?
+  /// Of the data directory and the tablespaces.
+  var diskProbes: [DiskProbe] = []
   /// A replayed lock on a catalog kept the last check of this standby from reading its state.
   var lockedPostmaster: Int32?
   /// Since then each of these replicas has streamed from this leader, and has not admitted its probes.

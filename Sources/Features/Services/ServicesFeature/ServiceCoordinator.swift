@@ -14,22 +14,23 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   private struct Seen {
     /// Services without a leader, and when that was noticed.
     var leaderlessSince: [String: Instant] = [:]
-    /// By service that this node leads: since then no replica has reached its port.
-    var closedSince: [String: Instant] = [:]
+    /// By service.
+    var reach: [String: LeaderReach] = [:]
     /// The last leader of each service, on an observer.
     var leaders: [String: NodeName] = [:]
     /// By service: the nodes that have reported writes which the leader lacks. They may be switched off before their removal.
     var ahead: [String: Set<NodeName>] = [:]
   }
 
-  /// Within this time the leader's own probes find a replica that is closed too.
-  private static let closedGracePeriod = TimeSpan.seconds(15)
+  /// A report lists the extensions of only so many services, so that it fits a frame of the channel.
+  private static let maximumExtensionListCount: Int = 4
 
   let cluster: Cluster
   let services: ServicesKeeper
   private let seen = Mutex(Seen())
   private let aheadStore: BackgroundStore<[String: Set<NodeName>]>
   private let probes = LeaderProbes()
+  private let disk: DiskProbe
 
   init(_ cluster: Cluster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
     let (controls, peers) = (cluster.controls, cluster.peers)
@@ -40,6 +41,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       changed: cluster.steps.post, resetClients: { controls.resetClients(of: $0, outgoing: $1) })
     services = ServicesKeeper(.init(cluster.plan), directory: directory, hooks: hooks, surroundings)
     self.cluster = cluster
+    disk = DiskProbe(directory)
     aheadStore = BackgroundStore(directory: directory, name: ".ahead")
     let ahead: [String: Set<NodeName>] = aheadStore.read() ?? [:]
     seen.withLock { $0.ahead = ahead }
@@ -50,8 +52,12 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     if plan.services.isEmpty { return ServiceViews() }
     var byNode = freshReports.compactMapValues(\.services)
     let (probed, ahead) = (probes.results, seen.withLock { $0.ahead })
+    let diskFault: String? = disk.poll(now: Clock.monotonic)?.message(about: disk.directory)
     byNode[plan.node] = services.views.map { view -> ServiceView in
       var view = view
+      if let diskFault {
+        view.problems = (view.problems ?? []) + ["\(diskFault), so this node cannot vote in a failover"]
+      }
       view.leaderPorts = probed[view.name]
       view.nodesAhead = ahead[view.name].flatMap { $0.isEmpty ? nil : $0.sorted() }
       return view
@@ -129,14 +135,15 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       }
     }
     let views = views
-    leaveIfClosed(views, step.now)
+    leaveIfUnreachable(views, step.now)
     noteLeaders(views, step.now)
     noteNodesAhead(views)
     probeLeaders(views, step.now)
     let voting = Set(plan.cluster.members.filter { $0.role != .observer }.map(\.name))
     let unheard = members.filter { $0.alive && voting.contains($0.name) && views.byNode[$0.name] == nil }.map(\.name)
-    step.report.services = (views.byNode[plan.node] ?? []).map { view in
+    step.report.services = (views.byNode[plan.node] ?? []).enumerated().map { place, view in
       var view = view
+      if place >= Self.maximumExtensionListCount { view.database?.extensions = nil }
       view.unheard = unheard.isEmpty ? nil : unheard
       view.siteFault = siteFault(of: view.name)
       return view
@@ -232,29 +239,29 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     probes.probeIfDue(targets, now: now)
   }
 
-  /// A leader whose firewall has closed its port passes its own checks, and serves no new client. It hands over.
-  private func leaveIfClosed(_ views: ServiceViews, _ now: Instant) {
+  private func leaveIfUnreachable(_ views: ServiceViews, _ now: Instant) {
+    let (plan, before): (ClusterPlan, [String: LeaderReach]) = (plan, seen.withLock { $0.reach })
+    var reach: [String: LeaderReach] = [:]
     for service in plan.services where service.isAutomatic {
-      let name = service.name
-      let replicas = views.leader(of: name) == plan.node ? views.replicasShutOut(in: name) : []
-      let since = seen.withLock {
-        $0.closedSince[name] = replicas.isEmpty ? nil : $0.closedSince[name] ?? now
-        return $0.closedSince[name]
-      }
-      guard let since, now >= since + Self.closedGracePeriod, let own = views[plan.node, name], !own.isPaused else {
-        continue
-      }
-      let successor = replicas.first { node in
-        own.copies.contains(node) && intents.drain(of: node) == nil && outage(of: name, afterMoveTo: node.text) == nil
-          && views[node, name].map { $0.isFit && $0.isStreaming && $0.isDelayed != true } == true
-      }
-      guard let successor else { continue }
-      seen.withLock { $0.closedSince[name] = now }
-      controls.record(
-        "service_notice", subject: name,
-        cause: "no replica can reach the service's port on this node, so \(successor) takes over")
+      let name: String = service.name
+      guard
+        let (successor, cause) = reach[name, default: before[name] ?? LeaderReach()].handover(
+          of: service, plan, controls.view.elector, views, now: now, couldLead: { couldSucceed($0, in: service, views) }
+        )
+      else { continue }
+      controls.record("service_notice", subject: name, cause: "\(cause), so \(successor) takes over")
       services.leave(name, to: successor)
     }
+    seen.withLock { $0.reach = reach }
+  }
+
+  private func couldSucceed(_ node: NodeName, in service: ServiceConfiguration, _ views: ServiceViews) -> Bool {
+    guard let own: ServiceView = views[plan.node, service.name], !own.isPaused,
+      let other: ServiceView = views[node, service.name],
+      other.isFit, other.isDelayed != true, own.database?.closedPorts?.contains(node.text) != true
+    else { return false }
+    return (!service.hasCopies || own.copies.contains(node) && other.isStreaming) && intents.drain(of: node) == nil
+      && outage(of: service.name, afterMoveTo: node.text) == nil
   }
 
   // MARK: ServiceControl
@@ -290,6 +297,10 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       })
     {
       throw Refusal(.conflict, "\(service.name) would lose its clients, because \(failing.message)")
+    }
+    let reach: LeaderReach? = seen.withLock { $0.reach[service.name] }
+    if let refusal: Refusal = reach?.refusal(toMove: service.name, from: leader(of: service.name), to: request.to) {
+      throw refusal
     }
     if request.force != true, let outage = outage(of: service.name, afterMoveTo: request.to) {
       throw Refusal(.conflict, outage, advice: "fix that first, or override with --force", override: "--force")

@@ -10,7 +10,8 @@ internal import Services
 extension CheckHook {
   func details(_ report: CopyReport, _ connection: Connection, problems: [String]) -> DatabaseDetails {
     var details = DatabaseDetails()
-    details.problems = problems + [cluster.process.fullDisk].compactMap(\.self)
+    details.problems = problems + [cluster.process.diskProblem].compactMap(\.self)
+    details.extensions = installedExtensions
     // Its absence marks an older release, so it is there after an error too.
     details.access = .init(hasPassword: false, passwordKey: RolePassword.keyID(of: cluster.terms.secret))
     details.timeline = cluster.wal.history.timeline
@@ -213,6 +214,16 @@ extension CheckHook {
     if try cluster.process.isFull(connection) {
       details.notes.append("all non-superuser connection slots are in use, so new clients are refused")
     }
+  }
+
+  /// A part of the list would make the rest look missing.
+  private var installedExtensions: [String]? {
+    let files: [String] = (try? Files.names(in: "/usr/share/postgresql/\(cluster.terms.version)/extension")) ?? []
+    let suffix: String = ".control"
+    let names: [String] = files.filter { $0.hasSuffix(suffix) && !$0.contains("--") }.map {
+      String($0.dropLast(suffix.count))
+    }
+    return (1...DatabaseDetails.maximumExtensionCount).contains(names.count) ? names.sorted() : nil
   }
 
   var fileThatForbidsWrites: String? {

@@ -23,6 +23,7 @@ extension ServerProcess {
 
   /// Marks the report as unfit, unless the full disk is the lesser evil.
   func judgeDisk(_ report: inout CopyReport) {
+    judgeBrokenDisk(&report)
     let fault = fullDisk
     let state = fault == nil || report.isStreaming ? nil : report.role
     if state != cluster.session.fullDisk?.role { cluster.session.fullDisk = state.map { ($0, Clock.monotonic) } }

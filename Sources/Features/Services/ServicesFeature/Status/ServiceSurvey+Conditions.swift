@@ -179,7 +179,7 @@ extension ServiceSurvey {
       let restart =
         "a restart is needed to apply \(pending.joined(separator: ", ")) (run afloat service \(service.name) restart)"
       for note in database.notes + (database.pendingRestart.isEmpty ? [] : [restart]) + otherRules(database, service)
-        + otherSettings(database, service)
+        + otherSettings(database, service) + missingExtensions(database, service)
       {
         if let index = notes.firstIndex(where: { $0.text == note }) {
           notes[index].nodes.append(member.name)
@@ -193,6 +193,18 @@ extension ServiceSurvey {
         .warning, .serviceWarning, .service(service.name),
         "service \(service.name) on \($0.nodes.joined(separator: ", ")): \($0.text)", nodes: $0.nodes)
     }
+  }
+
+  /// No database may use them, so it is only a warning.
+  private func missingExtensions(_ database: DatabaseDetails, _ service: APIService) -> [String] {
+    guard let leader: APIServiceMember = service.members.first(where: { $0.role == "leader" }),
+      let own: [String] = database.extensions,
+      case let missing = Set(leader.database?.extensions ?? []).subtracting(own), !missing.isEmpty
+    else { return [] }
+    return [
+      "the extension \(missing.sorted().shortList) is not installed, so queries that use it would fail after a failover "
+        + "(install the same packages as on \(leader.name))"
+    ]
   }
 
   private func otherSettings(_ database: DatabaseDetails, _ service: APIService) -> [String] {

@@ -1,0 +1,51 @@
+// A leader that its clients cannot reach still passes its own checks. This type finds the members that they would reach.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Fitness
+internal import Primitives
+
+struct LeaderReach: Sendable {
+  /// Within this time the leader's own probes find a replica that is closed too.
+  private static let closedGracePeriod: TimeSpan = .seconds(15)
+  private static let retryInterval: TimeSpan = .seconds(5)
+
+  private var fitness: ServiceFitness = ServiceFitness()
+  private var grades: [NodeName: Grades] = [:]
+  /// Since then no replica has reached the port of this leader.
+  private var closedSince: Instant?
+  private var retryAt: Instant = Instant(nanoseconds: .min)
+
+  /// Nil unless this node leads, and should hand over now. `couldLead` tells whether a member is ready for that.
+  mutating func handover(
+    of service: ServiceConfiguration, _ plan: ClusterPlan, _ elector: ElectorStatus?, _ views: ServiceViews,
+    now: Instant,
+    couldLead: (NodeName) -> Bool
+  ) -> (successor: NodeName, cause: String)? {
+    let leader: NodeName? = views.leader(of: service.name)
+    grades = [:]
+    if plan.paths == .act, let elector, let vip: VIPStatus = elector.vips.first(where: { $0.name == service.vip }) {
+      for (member, told) in elector.grades(for: vip) { grades[member] = told }
+    }
+    var better: [NodeName] = fitness.successors(of: plan.node, among: grades, leader: leader, now: now)
+    var cause: String? = grades[plan.node]?.bad.pathFault.map { "this node \($0.predicate)" }
+    let shutOut: [NodeName] = leader == plan.node ? views.replicasShutOut(in: service.name) : []
+    closedSince = shutOut.isEmpty ? nil : closedSince ?? now
+    if let closedSince, now >= closedSince + Self.closedGracePeriod {
+      (better, cause) = (shutOut, "no replica can reach the service's port on this node")
+    }
+    guard now >= retryAt, let cause, let successor: NodeName = better.first(where: couldLead) else { return nil }
+    (closedSince, retryAt) = (nil, now + Self.retryInterval)
+    return (successor, cause)
+  }
+
+  /// A target that the leader beats would hand the service back at once.
+  func refusal(toMove service: String, from leader: NodeName?, to target: String) -> Refusal? {
+    guard let leader, let best: Grades = grades[leader], let other: Grades = NodeName(target).flatMap({ grades[$0] }),
+      ServiceFitness.beats(best, other), let fault = other.bad.pathFault
+    else { return nil }
+    return Refusal(
+      .conflict, "\(service) would lose its clients, because \(target) \(fault.predicate)", advice: fault.remedy)
+  }
+}
