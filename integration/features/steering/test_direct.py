@@ -24,3 +24,14 @@ def test_servers_see_the_client_and_flows_outlive_a_new_server_and_the_holder(st
     lab.cut_power(lab.holder())
     scenes.assert_kept(tcp, "TCP after the holder's death")
     scenes.assert_kept(udp, "UDP after the holder's death")
+
+
+def test_a_voter_that_fails_a_requirement_gets_no_new_flows(steered):
+    lab = steered(members=3, serve="holder", direct=["n1", "n2", "n3"], heartbeat="200ms")
+    for host in lab.lan.nodes:
+        host.run("sh", "-ec", "ip link add uplink up type veth peer name far; ip link set far up")
+    lab.cluster.parts["vip_options"] = {"addresses": f'["{lab.vips[0]}/24", "{lab.vips[1]}/64"]', "requires": "[{interface: uplink}]"}
+    lab.reload()
+    for state, servers in (("down", {"n1", "n3"}), ("up", {"n1", "n2", "n3"})):
+        lab.lan["n2"].run("ip", "link", "set", "uplink", state)
+        scenes.wait_for_spread(lab, servers, DIRECT)

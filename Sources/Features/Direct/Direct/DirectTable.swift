@@ -13,6 +13,8 @@ package struct ServerPaths: Sendable {
   package var unreachable: Set<NodeName> = []
   /// Voters that drain or stop. They get new flows only if no other server is usable.
   package var leaving: Set<NodeName> = []
+  /// By pool: the voters without a share of its VIP. They too get new flows only if no other server is usable.
+  package var withoutShare: [String: Set<NodeName>] = [:]
   /// The leaving voters without heartbeats.
   package var stopped: Set<NodeName> = []
   /// Voters that were reachable a moment ago. Their UDP flows wait for them.
@@ -120,7 +122,11 @@ package struct DirectTable: Equatable, Sendable {
         }
         guard server.state.takesNewClients(weight: server.weight), !isExcluded else { continue }
         if isUnreachable { throw .unreachableMember }
-        if let voter, paths.leaving.contains(voter) { leaving.append(server) } else { usable.append(server) }
+        if let voter, paths.leaving.contains(voter) || paths.withoutShare[key.pool]?.contains(voter) == true {
+          leaving.append(server)
+        } else {
+          usable.append(server)
+        }
       } catch { obstacles["\(pool.name)/\(server.name)"] = error }
     }
     return usable.isEmpty ? leaving : usable

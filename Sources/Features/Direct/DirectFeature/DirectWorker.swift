@@ -145,8 +145,27 @@ struct DirectWorker: ClusterReading {
       paths.unreachable = dead.union(blocked)
       paths.leaving = Set(elector.members.filter(\.draining).map(\.name)).union(draining)
       paths.stopped = dead.intersection(paths.leaving)
+      paths.withoutShare = votersWithoutShare(elector)
     }
     paths.expected = absences.advance(paths, now: now)
+  }
+
+  /// The balancer's state does not count, because a voter's server goes on while its agent restarts.
+  private func votersWithoutShare(_ elector: ElectorStatus) -> [String: Set<NodeName>] {
+    var byPool: [String: Set<NodeName>] = [:]
+    for vip in vips {
+      guard let status: VIPStatus = elector.vips.first(where: { $0.name == vip.name }) else { continue }
+      let outside: Checks = Checks(
+        vip.requires.indices.filter { vip.requires[$0].kind.isOutside }.map(Checks.requirement))
+      let failing: [NodeName] = elector.grades(for: status).filter { _, grades in
+        grades.isBeaten || !grades.bad.isDisjoint(with: outside) && !(grades.isAvailable && status.eligible.isEmpty)
+      }.map(\.member)
+      for listener in listeners
+      where listener.bind.contains(where: { vip.addresses.map(\.address).contains($0.endpoint.address) }) {
+        byPool[listener.pool, default: []].formUnion(failing)
+      }
+    }
+    return byPool
   }
 
   private mutating func awaitServers(_ heard: [String: Set<String>], now: Instant) {
