@@ -1,5 +1,6 @@
 """The columns."""
 
+import contextlib
 import os
 from pathlib import Path
 from typing import Any
@@ -9,7 +10,7 @@ from judge.network import ip
 from judge.peer import Peer
 from judge.scene import NETWORKS, Node, Scene
 from judge.traits import Trait
-from lab import routed
+from lab import routed, wait_until
 from lab.cloud_json import Hetzner
 from support import older_builds
 
@@ -55,6 +56,18 @@ class DualStack(Scene):
 
 class Plain(Scene):
     traits = Trait.NONE
+
+    def start_cluster(self) -> None:
+        """The members learn the port from its clients, so a cluster in use knows it before the event."""
+        def is_probed() -> bool:
+            self.bystander.connect(self.vip, self.port).close()
+            checks = self.nodes[0].query("vips")[0].get("checks", [])
+            return all("ports" in one["good"] for one in checks)
+
+        super().start_cluster()
+        # Some firewalls admit neither the bystander nor the probes.
+        with contextlib.suppress(OSError):
+            wait_until(is_probed, 60, "probes of the application's port", every=0.5)
 
 
 class ServeAll(Scene):
@@ -115,9 +128,10 @@ class BGP(Scene):
         self.cluster.start_daemon(node)
 
 
-class NameServer(Plain):
+class NameServer(Scene):
     """A pair with dnsmasq on both nodes."""
 
+    traits = Trait.NONE
     size, port, downloads = 2, 53, 0
 
     def start_application(self) -> None:

@@ -24,6 +24,11 @@ package enum ConnectionTable {
   /// Incoming handshakes that wait for their last step (SYN_RECV), on all addresses.
   package static func halfOpen() throws(SystemError) -> [Connection] { try connections(addresses: nil, among: [0x03]) }
 
+  /// The ports at which a program listens on one of these addresses, or on all.
+  package static func listeningPorts(at addresses: Set<IPAddress>) throws(SystemError) -> Set<UInt16> {
+    Set(try connections(addresses: addresses.union([.anyV4, .anyV6]), among: [0x0a]).map(\.local.port))
+  }
+
   private static func connections(addresses: Set<IPAddress>?, among states: [UInt64]) throws(SystemError)
     -> [Connection]
   {

@@ -1,4 +1,4 @@
-// Sees the attempts to connect to a closed TCP port that have passed the host's firewall. Needs CAP_NET_RAW.
+// Sees the attempts to connect to a TCP port that have passed the host's firewall. Needs CAP_NET_RAW.
 
 internal import CLinux
 internal import Glibc
@@ -21,17 +21,30 @@ package final class SYNWatcher {
     _ = sources()
   }
 
+  /// Watches all ports of an address that this host has.
+  package convenience init(at address: IPAddress) throws(SystemError) {
+    try self.init(port: 0, family: address.family)
+    var (storage, length) = PeerSocket.address(Endpoint(address: address, port: 0))
+    try checkedCall("watch \(address)") { afloat_bind(socket.raw, &storage, length) }
+    _ = sources()
+  }
+
   /// The senders since the last call.
-  package func sources() -> [IPAddress] {
-    var found: [IPAddress] = []
+  package func sources() -> [IPAddress] { attempts().map(\.source) }
+
+  package func attempts() -> [(source: IPAddress, port: UInt16)] {
+    var found: [(source: IPAddress, port: UInt16)] = []
+    // The longest IPv4 header, and the two ports.
+    var head: [UInt8] = [UInt8](repeating: 0, count: 64)
     while found.count < Self.maximumCount {
       var peer = SocketAddress()
       var length = peer.length
       let result = withUnsafeMutablePointer(to: &peer.storage) {
-        $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { recvfrom(socket.raw, nil, 0, 0, $0, &length) }
+        $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { recvfrom(socket.raw, &head, head.count, 0, $0, &length) }
       }
       if result < 0 { break }
-      found.append(peer.address)
+      let start: Int = peer.address.family == .v4 ? Int(head[0] & 0xf) * 4 : 0
+      found.append((peer.address, UInt16(head[start + 2]) << 8 | UInt16(head[start + 3])))
     }
     return found
   }

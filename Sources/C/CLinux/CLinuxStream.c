@@ -105,7 +105,8 @@ int afloat_keep_opening_segments(int raw, uint16_t port, int has_ip_header) {
   struct sock_filter code[] = {
       BPF_STMT(has_ip_header ? BPF_LDX | BPF_B | BPF_MSH : BPF_LDX | BPF_IMM, 0),
       BPF_STMT(BPF_LD | BPF_H | BPF_IND, 2),
-      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, port, 0, 4),
+      // Port 0 matches every port.
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, port, 0, port == 0 ? 0 : 4),
       BPF_STMT(BPF_LD | BPF_B | BPF_IND, 13),
       BPF_STMT(BPF_ALU | BPF_AND | BPF_K, TH_SYN | TH_ACK),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, TH_SYN, 0, 1),

@@ -38,6 +38,7 @@ package struct NetworkBook: Sendable {
   private var brokenSince: [Way: Instant] = [:]
   private var unicastSince: [Way: Instant] = [:]
   private var closedSince: [ListenerProbe: Instant] = [:]
+  private var unresolvedSince: [ListenerProbe: Instant] = [:]
   private var gapSince: [Gap: Instant] = [:]
   private var reachedAt: [Endpoint: Instant] = [:]
   private var deadSince: [NetworkFaults.DeadPool: Instant] = [:]
@@ -71,7 +72,9 @@ package struct NetworkBook: Sendable {
     }
     reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
     let closed = ListenerProbe.closed(among: probes, reached: Set(reachedAt.keys))
-    failedProbes = Self.lasting(closed, &closedSince, now)
+    failedProbes = Self.lasting(closed, &closedSince, now).filter {
+      sights[$0.member]?.overruledPorts?.contains($0.port) != true
+    }
     let byMember = Dictionary(grouping: failedProbes, by: \.member)
     forgetPorts(clearedBy: probes, closed: closed)
     for probe in byMember.values.joined() where probe.vip == nil {
@@ -82,12 +85,24 @@ package struct NetworkBook: Sendable {
         + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (run afloat doctor on that node)"
     }
     for holder in byMember.keys { shareBlame(of: holder, sights) }
+    noteUnresolved(probes, now: now)
     let told = sights.compactMap { member, seen in seen.serving?.gap.map { Gap(member: member, cause: $0) } }
     gaps = Self.lasting(told, &gapSince, now).reduce(into: [:]) { $0[$1.member] = $1.cause }
     for (member, cause) in gaps { faults.closedPorts[member] = "\(member) cannot serve clients: \(cause)" }
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first?.message, faults.links.first?.message)
       + Self.change("multicast", before.multicast, faults.multicast)
+  }
+
+  /// A cloud's network ignores the VIP on every member alike, so this moves nothing.
+  private mutating func noteUnresolved(_ probes: [ListenerProbe], now: Instant) {
+    let resolved: Set<IPAddress?> = Set(probes.filter { $0.isUnresolved != true }.map(\.vip))
+    let lasting: Set<ListenerProbe> = Self.lasting(probes.filter { !resolved.contains($0.vip) }, &unresolvedSince, now)
+    for (holder, found) in Dictionary(grouping: lasting, by: \.member) {
+      guard let vip: IPAddress = found.compactMap(\.vip).min() else { continue }
+      faults.closedPorts[holder] =
+        "\(holder) cannot serve clients: its peers get no ARP response for \(vip) (in a cloud, give the VIP `reach`)"
+    }
   }
 
   /// Closed ports, also if they have not lasted yet.

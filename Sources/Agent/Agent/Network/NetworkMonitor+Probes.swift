@@ -10,23 +10,24 @@ extension NetworkMonitor {
   /// Until the task is cancelled. A member with another file may have other listeners, so it is left out.
   func probeListeners() async {
     while (try? await Task.sleep(for: .milliseconds(ListenerProbe.interval.milliseconds))) != nil {
+      await pollListeningPorts()
       let seen = controls.view.elector?.members ?? []
       let alike = seen.filter { $0.state == .alive && $0.configurationDigest == plan.cluster.digest }.map(\.name)
       let members = probedAddresses(
         of: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node && alike.contains($0.name) })
       let binds = bindsOfVIPs ?? []
-      guard !members.isEmpty, !binds.isEmpty else {
+      let served: [Endpoint] = servedByAnyMember
+      guard !members.isEmpty, !binds.isEmpty || !served.isEmpty else {
         listenerProbes = []
         continue
       }
       let held = heldAddresses
-      let (results, continuation) = AsyncStream.makeStream(of: [ListenerProbe].self)
-      probing.async {
-        continuation.yield(ListenerProbe.run(members, binds: binds, held: held))
-        continuation.finish()
-      }
-      for await probes in results { listenerProbes = probes }
+      listenerProbes = await onProbingQueue { ListenerProbe.run(members, binds: binds, served: served, held: held) }
     }
+  }
+
+  func onProbingQueue<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> Value {
+    await withCheckedContinuation { done in probing.async { done.resume(returning: work()) } }
   }
 
   /// The cluster's first interface, unless the clients of all VIPs come by others.

@@ -10,7 +10,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   nonisolated let cluster: Cluster
   private let isFallback: @Sendable () -> Bool
   private var disputeBook = DisputeBook()
-  private var networkBook = NetworkBook()
+  private(set) var networkBook = NetworkBook()
   private var channelWatch = ChannelWatch()
   private var servingJudge = ServingJudge()
   private var portGrader: PortGrader = PortGrader()
@@ -20,6 +20,9 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private var addressesTold: [NodeName: [String: [String]]] = [:]
   private(set) var otherAddresses = OtherAddresses()
   var listenerProbes: [ListenerProbe] = []
+  var servedPorts: ServedPorts = ServedPorts()
+  var watchers: [IPAddress: SYNWatcher] = [:]
+  var nextPortsPoll: Instant = Instant(nanoseconds: .min)
   nonisolated let probing = DispatchQueue(label: "probes")
 
   init(_ cluster: Cluster, isFallback: @escaping @Sendable () -> Bool) {
@@ -38,6 +41,9 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     sights.add(listenerProbes)
     sights.serving = serving(view)
+    sights.servedPorts = servedPorts.acceptedAt.isEmpty ? nil : Array(servedPorts.acceptedAt.keys)
+    sights.restrictedPorts = servedPorts.restricted.isEmpty ? nil : Array(servedPorts.restricted)
+    sights.overruledPorts = servedPorts.overruled.isEmpty ? nil : servedPorts.overruled.sorted()
     sights.otherAddresses = otherAddresses.byMember[plan.node]
     sights.isFallback = isFallback() ? true : nil
     step.report.network = sights
@@ -82,6 +88,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       servingJudge = judge
       poolGrader.follow(pools, others: others, now: now)
     }
+    noteClients(view, now: now)
     portGrader.follow(view, networkBook, node: plan.node, now: now)
     tellFacts(view, now: now)
   }
@@ -105,7 +112,18 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       if own?.gap == nil { facts.good.insert(.files) }
       all[vip.name] = facts
     }
+    let served: [Endpoint] = servedByAnyMember
+    for vip in served.isEmpty ? [] : plainVIPs {
+      all[vip.name] = portGrader.facts(ofPlain: vip, served: served, own: servedPorts, plan, networkBook, now: now)
+      if hasOlderCandidate(for: vip.name, view.elector) { all[vip.name]?.advisory = .ports }
+    }
     if exchange(&toldFacts, with: all) != all { controls.setFacts(all, from: .serving) }
+  }
+
+  /// The rule takes the ports of an earlier release to be good, which it checks only for listeners.
+  private func hasOlderCandidate(for vip: String, _ elector: ElectorStatus?) -> Bool {
+    guard let elector, let status: VIPStatus = elector.vips.first(where: { $0.name == vip }) else { return false }
+    return !Set(status.eligible).isSubset(of: elector.grades(for: status).map(\.member))
   }
 
   private func servesAll(_ vip: VIPStatus) -> Bool {

@@ -40,6 +40,31 @@ struct PortGrader: Sendable {
         if now - (accepted[listener.name]?.at ?? now) < Self.quietTime { used.insert(bind.port) }
       }
     }
+    grade(vip, ports: ports, used: used, plan, book, into: &facts)
+  }
+
+  /// `served` has the ports of all members.
+  func facts(
+    ofPlain vip: VIPConfiguration, served: [Endpoint], own: ServedPorts, _ plan: ClusterPlan, _ book: NetworkBook,
+    now: Instant
+  ) -> CheckFacts {
+    let ends: [Endpoint] = served.filter { end in vip.addresses.contains { $0.address == end.address } }
+    let hasClients: Bool = own.acceptedAt.contains { end, at in
+      now - at < Self.quietTime && vip.addresses.contains { $0.address == end.address }
+    }
+    let ports: Set<UInt16> = Set(ends.map(\.port))
+    var facts: CheckFacts = CheckFacts()
+    // No file says which port matters, so a client at any port keeps the VIP here. A move ends a quorum VIP's connections.
+    if plan.paths != .act || vip.lease != nil || hasClients { facts.advisory = .ports }
+    grade(vip, ports: ports, used: [], plan, book, into: &facts)
+    if !ports.isSubset(of: own.listening) { facts.good = [] }
+    return facts
+  }
+
+  private func grade(
+    _ vip: VIPConfiguration, ports: Set<UInt16>, used: Set<UInt16>, _ plan: ClusterPlan, _ book: NetworkBook,
+    into facts: inout CheckFacts
+  ) {
     func concernsVIP(_ probe: ListenerProbe) -> Bool {
       ports.contains(probe.port) && (probe.vip == nil || vip.addresses.contains { $0.address == probe.vip })
     }

@@ -23,6 +23,8 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   package var isOpen: Bool
   /// Nil at the member's own address.
   package var vip: IPAddress?
+  /// No response to ARP came for the VIP, although the member responds in the same network.
+  package var isUnresolved: Bool?
 
   package init(member: NodeName, port: UInt16, isOpen: Bool, vip: IPAddress? = nil) {
     self.vip = vip
@@ -32,9 +34,12 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   }
 
   /// Blocks. A listener that is bound to a VIP alone refuses at the member's address, which proves that the firewall lets it pass.
+  /// At the `served` ports of other programs, only the firewall is in question, so a refusal passes at the VIP too.
   package static func run(
-    _ members: [(name: NodeName, address: IPAddress)], binds: [Endpoint], held: [NodeName: [IPAddress]]
+    _ members: [(name: NodeName, address: IPAddress)], binds: [Endpoint], served: [Endpoint],
+    held: [NodeName: [IPAddress]]
   ) -> [ListenerProbe] {
+    let binds: [Endpoint] = binds + served
     let ports = Set(binds.map(\.port)).sorted().prefix(maximumPortCount)
     let targets = members.prefix(maximumMemberCount).flatMap { member in
       ports.map { (member.name, Endpoint(address: member.address, port: $0)) }
@@ -49,10 +54,20 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
       }
     }
     let outcomes = PortProbe.run((targets + atVIPs).map(\.1), timeout: timeout)
-    let ofVIPs = atVIPs.compactMap { member, endpoint in
-      outcomes[endpoint].map {
-        ListenerProbe(member: member, port: endpoint.port, isOpen: $0 == .open, vip: endpoint.address)
+    let unresolved: [IPAddress] = outcomes.values.contains(.unreachable) ? Neighbours.addresses(of: 0) : []
+    let ofVIPs: [ListenerProbe] = atVIPs.compactMap { member, endpoint in
+      guard let outcome: PortProbe.Outcome = outcomes[endpoint] else { return nil }
+      let isOpen: Bool = outcome == .open || outcome == .refused && served.contains(endpoint)
+      var probe: ListenerProbe = ListenerProbe(
+        member: member, port: endpoint.port, isOpen: isOpen, vip: endpoint.address)
+      let link: AddressPrefix? = networks.first { $0.contains(endpoint.address) }
+      let beside: [Endpoint] = targets.filter { $0 == member && link?.contains($1.address) == true }.map(\.1)
+      if !isOpen, unresolved.contains(endpoint.address),
+        beside.contains(where: { outcomes[$0] ?? .unreachable != .unreachable })
+      {
+        probe.isUnresolved = true
       }
+      return probe
     }
     return ofVIPs
       + targets.compactMap { member, endpoint in

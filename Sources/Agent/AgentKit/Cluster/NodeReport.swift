@@ -126,6 +126,10 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   /// Older members would take these for probes at a member's own address.
   package var vipListeners: [ListenerProbe]?
   package var serving: ServingState?
+  /// See `ServedPorts`.
+  package var servedPorts: [Endpoint]?
+  package var restrictedPorts: [Endpoint]?
+  package var overruledPorts: [UInt16]?
   /// See `OtherAddresses`.
   package var otherAddresses: [IPAddress]?
   /// The node has refused its file at the start, and runs on the last accepted one.
