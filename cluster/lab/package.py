@@ -20,7 +20,7 @@ KEPT_SECONDS = 3 * 3600
 def _fingerprint() -> str:
     """Changes whenever a file that goes into the package is written, added or removed."""
     programs = [Path(executables(), name) for name in ("afloat", "afloat-elector", "afloat-balancer")]
-    trees = [path for top in ("packaging", "docs") for path in (ROOT / top).rglob("*")]
+    trees = [path for top in ("packaging", "docs") for path in (ROOT / top).rglob("*") if path.suffix != ".pyc"]
     samples = [path for path in (ROOT / "cluster").rglob("*") if not path.is_relative_to(ROOT / "cluster/lab")]
     files = sorted([*programs, *trees, *samples, ROOT / "README.md", ROOT / "CHANGELOG.md"])
     states = [(file, file.stat().st_mtime_ns, file.stat().st_size) for file in files if file.is_file()]
@@ -39,7 +39,7 @@ def build_package(version: str = "") -> Path:
                 if time.time() - earlier.stat().st_mtime > KEPT_SECONDS:
                     shutil.rmtree(earlier.parent)
             environment = {**os.environ, "AFLOAT_BIN": executables(), "AFLOAT_PACKAGE_OUTPUT": str(output),
-                           "COMPRESSION": "-Znone", "DEB_BUILD_OPTIONS": "noautodbgsym"}
+                           "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
             subprocess.run([ROOT / "packaging/build", version], env=environment, check=True)
         (output / "used").touch()
     (found,) = output.glob("afloat_*.deb")

@@ -24,7 +24,7 @@ def may_start(job: Job, running: Sequence[Job], lanes: int = LANES, cores: int =
         # A build leaves a core idle while it waits for one module, and no stall fails it.
         return count[Load.BACKGROUND] <= cores and not any(one.load is Load.ALONE and one.is_test for one in running)
     if count[Load.ALONE]:
-        return not running
+        return all(one.load is Load.BACKGROUND and not job.is_test for one in running)
     busy_lanes = 1 if count[Load.BUSY] == 1 else 2 * count[Load.BUSY]
     return count[Load.WAITING] + busy_lanes <= lanes
 

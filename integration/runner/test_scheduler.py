@@ -58,6 +58,7 @@ def test_one_busy_job_runs_among_the_waiting_ones():
 def test_a_build_starts_first_and_admits_only_background_jobs():
     others = [job(load.name, load=load) for load in Load]
     assert started([*others, job("build", load=Load.ALONE, is_test=False)]) == ["build", "BACKGROUND"]
+    assert scheduler.may_start(job("second build", load=Load.ALONE, is_test=False), [job("a", load=Load.BACKGROUND)])
 
 
 def test_waiting_jobs_run_side_by_side(run, tmp_path):

@@ -200,8 +200,7 @@ def test_a_gate_that_comes_and_goes_while_the_vip_is_held_shuts_nobody_out(stage
         assert Gate(holder.pid).is_open(), "the elector opens what it has been told of"
         assert not Gate(others(cluster, holder)[0].pid).is_open()
         # Taken away, and not to be had again.
-        holder.host.run("tc", "qdisc", "del", "dev", "eth0", "clsact")
-        holder.host.run("tc", "qdisc", "add", "dev", "eth0", "ingress")
+        holder.host.run("tc", "-batch", "-", input="qdisc del dev eth0 clsact\nqdisc add dev eth0 ingress\n")
         wait_until(lambda: fences(holder) == {"web": "address-lifetime"}, 10, "the loss of the fence to be seen")
         time.sleep(0.5)
         assert not Gate(holder.pid).is_open(), "nor does it open what is not guarded"
