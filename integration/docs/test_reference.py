@@ -102,6 +102,7 @@ def test_no_table_of_the_parser_is_out_of_the_skeletons_reach():
     assert keys <= {path.rpartition(".")[2] for path in PATHS}
 
 
+@pytest.mark.slow
 def test_ranges_and_choices_are_the_parsers(complaints):
     faults, count = [], 0
     for path, row in ROWS.items():
@@ -119,6 +120,7 @@ def test_ranges_and_choices_are_the_parsers(complaints):
     assert count > 100, "the parser's messages have changed their form"
 
 
+@pytest.mark.slow
 def test_a_default_that_is_spelled_out_changes_nothing(stage, afloat):
     agent = Agent(stage.lan(nodes=1).nodes[0], yaml.safe_dump(BASE), key=afloat("keygen").stdout)
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a.example -keyout a.key -out a.crt"

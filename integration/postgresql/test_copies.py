@@ -1,5 +1,7 @@
 """Copies of PostgreSQL that cannot simply follow heal by themselves, and one that may lack writes leads only on an operator's word."""
 
+import pytest
+
 from lab import invariant, wait_until
 from support.postgresql.database_afloat import Afloat
 
@@ -11,6 +13,7 @@ def numbers(system, machine):
     return system.sql(machine, "select string_agg(number::text, ' ' order by number) from judged", check=False)
 
 
+@pytest.mark.slow
 def test_a_former_leader_is_rewound_and_broken_copies_are_made_anew(stage):
     system = Afloat(stage.lan(nodes=3, clients=0), profile="vm")
     system.start()

@@ -1,11 +1,14 @@
 """A node's own queries, settings, certificates and logs do not spoil a failover, and are not lost by one."""
 
+import pytest
+
 from support.postgresql.database_operator import DATA, Operated
 
 SETTINGS = "max_standby_streaming_delay = -1\nlogging_collector = on\nssl_cert_file = 'server.crt'\nssl = off"
 REPORT = "begin isolation level repeatable read; select count(*) from old; select pg_sleep(600)"
 
 
+@pytest.mark.slow
 def test_reports_end_at_a_failover_and_a_node_keeps_its_files(stage):
     system = Operated(stage, SETTINGS)
     leader = system.ready_for_work()

@@ -2,12 +2,15 @@
 
 from pathlib import Path
 
+import pytest
+
 from lab import Volume
 from support.postgresql.database_operator import Operated
 
 SPACE, STATE = "/srv/space", "/var/lib/afloat"
 
 
+@pytest.mark.slow
 def test_each_fault_is_named_and_a_leader_that_cannot_serve_hands_over(stage):
     system = Operated(stage)
     for machine in system.machines:

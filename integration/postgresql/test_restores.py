@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from lab import wait_until
 from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
@@ -85,6 +87,7 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
         assert "diverged WAL in /var/lib/postgresql/afloat/15-main/diverged/" in replica.run("afloat", "events").stdout
 
 
+@pytest.mark.slow
 def test_a_restore_that_pauses_at_its_target_is_not_chosen_before_its_end(stage):
     system = Operated(stage)
     leader = system.ready_for_work()

@@ -1,5 +1,7 @@
 """The status names each state in which a restart or a failover would go wrong, before either happens."""
 
+import pytest
+
 from lab.database import VIP
 from support.postgresql.database_operator import DATA, ETC, Operated
 
@@ -7,6 +9,7 @@ KEY = "/etc/ssl/private/ssl-cert-snakeoil.key"
 LOG = "/var/log/postgresql/postgresql-15-main.log"
 
 
+@pytest.mark.slow
 def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
     system = Operated(stage, "wal_level = logical")
     leader = system.ready_for_work()

@@ -1,10 +1,13 @@
 """No client is led to a server that it could not use."""
 
+import pytest
+
 from support.postgresql.database_operator import DATA, Operated
 
 CLOSE = "add table inet own; add chain inet own in { type filter hook input priority 0; }; add rule inet own in tcp dport 5432 drop"
 
 
+@pytest.mark.slow
 def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
@@ -25,6 +28,7 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
         assert "service pg replaces db" in refused.stderr and refused.returncode != 0
 
 
+@pytest.mark.slow
 def test_a_leader_whose_firewall_closes_its_port_hands_over(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
@@ -34,6 +38,7 @@ def test_a_leader_whose_firewall_closes_its_port_hands_over(stage):
     system.write(1)
 
 
+@pytest.mark.slow
 def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_replicas_back(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
@@ -52,6 +57,7 @@ def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_rep
     system.wait_for_rows(count)
 
 
+@pytest.mark.slow
 def test_a_replica_with_a_damaged_segment_streams_again(stage):
     system = Operated(stage)
     leader = system.ready_for_work()

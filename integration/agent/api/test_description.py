@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from agent.api.api_client import DESCRIPTION_TEXT, OPERATIONS, PORT, TOKEN, over_socket, over_tls
 from lab import invariant, pki, wait_until
 from lab.zone import Server, succeeded
@@ -101,6 +103,7 @@ def test_the_answers_of_apply_are_described(cluster, afloat):
     assert root.ask("/v1/members/remove", {"name": "n9", "check": True}).status == 404
 
 
+@pytest.mark.slow
 def test_schemathesis_finds_nothing(cluster, tmp_path):
     """It comes last, since it gives orders at random."""
     program = environment("schemathesis", HERE / "requirements.txt").with_name("schemathesis")

@@ -146,6 +146,7 @@ def test_a_hostile_reason_stays_text_and_a_second_drain_is_refused(site, page):
     confirm(page, "Undrain", "no longer drained")
 
 
+@pytest.mark.slow
 def test_a_backend_that_answers_500_is_named_even_if_it_passes_its_checks(site, page):
     site.backends[1].fall_ill()
     with Traffic(site.lan.client, site.vip, port=81, clients=1, rate=20):
@@ -174,6 +175,7 @@ def test_a_one_way_link_is_named(site, page):
     site.lan.heal()
 
 
+@pytest.mark.slow
 def test_a_holder_that_reaches_no_server_is_named_on_every_node(site, page):
     holder = wait_until(lambda: site["n1"].query("vips")[0]["holder"], 10, "a holder")
     words = f"{holder} holds a VIP but reaches no server"
@@ -187,6 +189,7 @@ def test_a_holder_that_reaches_no_server_is_named_on_every_node(site, page):
     wait_until(lambda: not re.search("no server|is down", site[holder].afloat("status").stdout), 40, "servers that are up again")
 
 
+@pytest.mark.slow
 def test_a_duplicate_address_is_named_although_its_machine_is_silent(site, page):
     stranger = site.lan["b1"]
     stranger.run("ip", "address", "add", f"{site.vip}/24", "dev", "eth0")
@@ -194,6 +197,7 @@ def test_a_duplicate_address_is_named_although_its_machine_is_silent(site, page)
     stranger.run("ip", "address", "del", f"{site.vip}/24", "dev", "eth0")
 
 
+@pytest.mark.slow
 def test_a_wrong_key_is_named(site, page):
     site["n2"].stop()
     site["n2"].write(site.configuration(), key=keygen())

@@ -32,6 +32,7 @@ def test_nothing_is_shown_without_the_token(site, page):
     page.wait_for("h1", "Sign in")
 
 
+@pytest.mark.slow
 def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, page, crowd):
     page.wait_for("h1", "Sign in")
     page.press(site.token + ENTER)

@@ -6,6 +6,8 @@ import signal
 import time
 from pathlib import Path
 
+import pytest
+
 from lab import wait_until
 from lab.zone import ask
 
@@ -72,6 +74,7 @@ def test_a_standby_is_probed_on_the_interface_of_the_vip(stage):
     assert words in holder.afloat("drain").stderr
 
 
+@pytest.mark.slow
 def test_with_two_interfaces_a_drain_covers_the_public_address_and_a_cut_is_blamed_on_both(stage):
     own = ["  own:", "    servers: {a: 192.0.2.11:81, b: 192.0.2.12:81}", "    check: none"]
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", pools=own, listeners=['  own: {bind: ["*:82"], pool: own}'], **PRIVATE)
@@ -100,6 +103,7 @@ def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
     assert holder.query("status")["verdict"] == "CRITICAL"
 
 
+@pytest.mark.slow
 def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip_while_clients_get_through(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     holder, client = cluster.holder(), cluster.lan.client

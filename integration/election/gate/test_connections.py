@@ -125,6 +125,7 @@ def test_connections_of_a_previous_holder_that_dies_are_reset(stage, kind):
 
 
 @pytest.mark.parametrize("kind", ["IPv4", "IPv6"])
+@pytest.mark.slow
 def test_a_previous_holder_lets_the_addresses_go_when_no_connection_is_left(stage, kind):
     cluster, (address,) = echo_cluster(stage, kind)
     first = cluster.holder()
@@ -200,6 +201,7 @@ def test_the_successor_gets_the_answers_to_connections_that_it_translates_to_the
 
 
 @pytest.mark.parametrize("kind", ALL_KINDS)
+@pytest.mark.slow
 def test_its_programs_reach_the_vip_and_keep_their_old_connections(stage, kind):
     cluster, addresses = echo_cluster(stage, kind, {"heartbeat": "100ms"})
     first = cluster.holder()

@@ -97,6 +97,7 @@ def hears(agent, name, **wanted):
 
 
 @pytest.mark.parametrize("fault", ["cable", "silent"])
+@pytest.mark.slow
 def test_a_path_that_is_dead_is_told_of_while_the_other_works(stage, fault):
     cluster = two_networks(stage)
     lan = cluster.lan

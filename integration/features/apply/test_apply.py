@@ -5,6 +5,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
+import pytest
+
 from lab import pki, wait_until
 from lab.agent import keygen
 from lab.zone import refused, succeeded
@@ -78,6 +80,7 @@ def test_a_file_that_cuts_the_members_off_undoes_itself(members):
     assert cluster.have(cluster.text) and not cluster.file("n2", "cut.sh").exists()
 
 
+@pytest.mark.slow
 def test_a_new_vip_passes_on_two_members(members):
     cluster = members(count=2)
     succeeded(cluster.apply(cluster.text.replace("listeners:", "  mail: {addresses: [192.0.2.101/24]}\nlisteners:"), "--watch", "6s"))
@@ -278,6 +281,7 @@ def test_the_same_file_again_restores_what_a_member_has_lost(members):
     assert "n2: file 503.html differs" in cluster["n1"].afloat("key", "rotate").stderr
 
 
+@pytest.mark.slow
 def test_a_file_that_turns_all_clients_away_is_undone(members):
     cluster = members(count=2)
     wrong_pool = f"\n  app: {{servers: {{b1: {{address: {cluster.cluster.backends[0].address}, proxy_protocol: v1}}}}}}\n"
@@ -327,6 +331,7 @@ def test_every_member_reports_a_missing_root_and_an_address_that_none_has(member
     cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_the_repair_of_a_dead_pool_passes_its_trial(members):
     cluster = members(count=2)
     succeeded(cluster.apply(cluster.text.replace(":8080", ":8081"), "--watch", "0"))

@@ -69,6 +69,7 @@ def test_two_voters_need_both_or_an_operators_word(members):
     cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     cluster = members()
     cluster["n3"].stop()
@@ -149,6 +150,7 @@ def test_a_machine_behind_a_firewall_joins_only_once_its_port_is_open(members, p
     succeeded(cluster.join("n2", invitation))
 
 
+@pytest.mark.slow
 def test_status_is_not_ok_while_a_firewall_separates_the_agents(members):
     cluster = members(count=2)
     host = cluster["n2"].host
@@ -167,6 +169,7 @@ def test_the_only_member_that_reaches_both_others_is_not_removed(members):
     assert cluster.have(cluster.text) and cluster["n1"].query("status")["drains"] == []
 
 
+@pytest.mark.slow
 def test_a_removed_member_brings_nothing_into_its_next_cluster(members):
     cluster = members(count=2)
     succeeded(cluster["n1"].afloat("invite"))

@@ -2,6 +2,8 @@
 
 from contextlib import closing
 
+import pytest
+
 from lab import Traffic, wait_until
 from lab.pki import replace
 from lab.zone import refused, succeeded
@@ -15,6 +17,7 @@ def undone(cluster, text):
     return done.stderr
 
 
+@pytest.mark.slow
 def test_a_changed_name_or_check_must_pass(members):
     cluster = members(count=1)
     one, two = (host.address for host in cluster.lan.backends)
@@ -52,6 +55,7 @@ def test_requests_must_still_be_admitted_and_get_responses(members):
             undone(cluster, text.replace(":8080", ":8081"))
 
 
+@pytest.mark.slow
 def test_a_trial_lasts_until_a_changed_script_has_its_verdict(members):
     cluster = members(count=1)
     script = cluster.file("n1", "check.sh")
@@ -127,6 +131,7 @@ def test_the_previous_file_gets_a_whole_trial_unless_it_is_a_rollback(members):
             succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "1s"))
 
 
+@pytest.mark.slow
 def test_a_pool_asks_its_own_resolvers_and_a_wrong_one_fails_the_trial(members):
     cluster = members(count=1)
     one = cluster.lan.backends[0]

@@ -10,6 +10,7 @@ from lab.zone import refused, succeeded
 @pytest.mark.parametrize("route, cause", [
     ("{auth: {basic: file:HIDDEN/users}, pool: app}", "could not install version 1"),
     ("{static: {root: HIDDEN/www}}", "cannot read the files of route")], ids=["version", "root"])
+@pytest.mark.slow
 def test_a_failback_waits_for_what_the_member_lacks(members, route, cause):
     cluster = members(count=2)
     hidden = cluster.file("n1").parent.with_name("hidden")

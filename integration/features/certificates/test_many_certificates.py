@@ -5,6 +5,8 @@ import re
 import time
 from pathlib import Path
 
+import pytest
+
 from features.certificates.certificate_site import MIDDLE, configuration
 
 COUNT = 10_000
@@ -18,6 +20,7 @@ def mebibytes(pid):
     return int(re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{pid}/status").read_text(encoding="utf-8"))[1]) / 1024
 
 
+@pytest.mark.slow
 def test_ten_thousand_certificates(start, tmp_path):
     names = [f"site{number}.example.org" for number in range(COUNT)]
     leaves = {name: MIDDLE.issue(name) for name in names}

@@ -1,5 +1,7 @@
 """A failing API moves no VIP in vain, and the status names the cause."""
 
+import pytest
+
 from features.cloud.scenes import PREFER, condition, fetch, gains, roles, wait_for_ok
 from lab import wait_until
 from lab.agent import keygen
@@ -34,6 +36,7 @@ def test_a_holder_that_may_not_write_gives_way(in_cloud):
     wait_until(lambda: second.name in third.query("vips")[0]["eligible"], 20, "its eligibility", every=0.2)
 
 
+@pytest.mark.slow
 def test_a_service_leaves_a_leader_that_cannot_fetch_its_vip(in_cloud):
     hooks = "{check: /bin/true, promote: /bin/true, demote: /bin/true, demote_timeout: 1s}"
     cluster = in_cloud("aws", "route_tables", heartbeat="200ms", extra=["services:", f"  jobs: {{run: {hooks}, lease: 1s, vip: web}}"])
@@ -68,6 +71,7 @@ def test_apply_takes_another_machines_address_only_by_force(in_cloud):
     wait_until(lambda: cloud.target(other) == agent.name, 30, "the move")
 
 
+@pytest.mark.slow
 def test_a_drain_cancels_itself_if_only_the_drained_node_can_serve(in_cloud):
     cluster = in_cloud("hetzner", vip_options={"quorum": "majority", "lease": "1s"}, heartbeat="200ms")
     holder, *standbys = roles(cluster)

@@ -2,10 +2,13 @@
 
 import json
 
+import pytest
+
 from lab import wait_until
 from support.moto_aws import Moto
 
 
+@pytest.mark.slow
 def test_moto_accepts_every_kind_of_request_with_the_printed_policy(in_cloud):
     section = {"endpoint": '"http://192.0.2.202:5000"', "credentials": "file:aws.credentials"}
     cluster = in_cloud("aws", nodes=1, backends=0, start=False, section=section)

@@ -28,6 +28,7 @@ def test_a_move_a_drain_and_a_stop_refuse_no_connection(in_cloud):
     assert counts["refused"] == 0 and counts["broken"] <= 3 and counts["ok"] > 50, counts
 
 
+@pytest.mark.slow
 def test_a_standby_serves_after_a_late_call_and_keeps_its_connections_short(in_cloud):
     cluster = in_cloud(None, "program", vip_options=PREFER, heartbeat="300ms")
     cloud, (holder, standby, other) = cluster.cloud, roles(cluster)
@@ -65,6 +66,7 @@ def test_a_move_is_not_confirmed_while_an_earlier_write_may_take_effect(in_cloud
     assert not first.query("vips")[0]["reach"]["confirmed"]
 
 
+@pytest.mark.slow
 def test_a_holder_whose_agent_hangs_gives_way(in_cloud):
     cluster = in_cloud("hetzner", nodes=2, heartbeat="300ms")
     holder, standby = roles(cluster)
@@ -128,6 +130,7 @@ def test_the_probe_port_is_open_on_the_holder_alone_even_if_that_freezes(in_clou
             os.kill(pid, signal.SIGCONT)
 
 
+@pytest.mark.slow
 def test_a_holder_that_the_probes_do_not_reach_gives_way(in_cloud):
     cluster = in_cloud(None, "probe", nodes=2, heartbeat="300ms")
     holder, standby = roles(cluster)

@@ -79,6 +79,7 @@ def test_names_fail_over_and_other_records_stay(hosted, kind):
 
 
 @pytest.mark.parametrize("kind, modes", [(Route53, ["down", "expired"]), (Cloudflare, ["expired", "throttled"])])
+@pytest.mark.slow
 def test_a_failing_api_is_named_at_both_sites_and_moves_nothing(hosted, kind, modes):
     lab, host = hosted(kind, changes=PATIENT)
     lab.start(wait=False).wait_until_fit()
@@ -111,6 +112,7 @@ def test_a_weighted_set_stays_and_holds_up_no_other_name(hosted):
 
 
 @pytest.mark.parametrize("kind", [None, Route53, Cloudflare])
+@pytest.mark.slow
 def test_the_names_of_many_domains_move_together(hosted, kind):
     zones = [PARENT, *(f"customer{number}.example" for number in range(1, DOMAINS))]
     names = [*zones, *(f"www.{zone}" for zone in zones), *(f"app{number}.{PARENT}" for number in range(56))]
@@ -135,6 +137,7 @@ def test_the_names_of_many_domains_move_together(hosted, kind):
 
 
 @pytest.mark.parametrize("kind", [None, Route53, Cloudflare])
+@pytest.mark.slow
 def test_records_that_no_resolver_sees_are_reported(hosted, kind):
     moved, below = "moved.example", f"www.eu.{PARENT}"
     lab, host = hosted(kind, [PARENT, moved], names={name: {"failback": "never"} for name in (WWW, below, moved)}, changes=PATIENT)

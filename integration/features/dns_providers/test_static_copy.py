@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from lab import wait_until
 from lab.dns_hosts import Record, Route53
 from lab.name_servers import values
@@ -146,6 +148,7 @@ def test_a_copy_on_the_server_itself_is_refused(hosted):
     assert (host.writes, host.checks) == (0, {})
 
 
+@pytest.mark.slow
 def test_moto_accepts_the_requests_and_their_signatures(hosted):
     lab, _ = hosted(None, nodes={"berlin": 1}, names={"www": NAME}, changes={"dns": {"zone": PARENT}})
     site, moto = lab.berlin, Moto(lab.parent_host)

@@ -11,6 +11,7 @@ from support.site_moves import MANUAL, codes, move
 
 
 @pytest.mark.parametrize("process", ["pid", "balancer"], ids=["agent", "balancer"])
+@pytest.mark.slow
 def test_a_hang_on_the_holder_moves_the_vip_and_no_name(sites, process):
     lab = sites({"berlin": 2, "helsinki": 1}, names={"www": {"failback": "never"}}, changes={"dns": {"dead_after": "4s"}}).start()
     old = wait_until(lab.berlin.holder, 10, "one holder")
@@ -86,6 +87,7 @@ def test_sites_with_different_names_for_one_pool_do_not_both_serve(sites):
     wait_until(lambda: second.fetch().site == second.name, 30, "the failover", 0.1)
 
 
+@pytest.mark.slow
 def test_closed_ports_are_shown_at_both_sites_and_cost_no_name(sites):
     lab = sites(names={"www": MANUAL}, changes={"dns": {"dead_after": "2s"}})
 

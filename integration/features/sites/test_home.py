@@ -146,6 +146,7 @@ def test_a_reconnecting_router_never_publishes_its_old_address(homes):
     wait_until_ok(lab)
 
 
+@pytest.mark.slow
 def test_without_the_vps_an_address_is_reported_as_unconfirmed_until_a_program_looks_it_up(homes):
     lab = homes().start(wait=False)
     home = lab.home

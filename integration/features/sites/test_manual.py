@@ -31,6 +31,7 @@ def test_the_survivor_asks_for_an_operator_and_the_dead_site_stays_the_standby(s
         wait_until(lambda: ("critical", "dns/move", "resolved") in hook.events(), 30, "the recovery")
 
 
+@pytest.mark.slow
 def test_a_lone_restart_waits_for_a_move_and_two_moves_are_a_conflict(sites):
     lab = sites(names={"www": MANUAL}, changes=PATIENT).start()
     lab.cut_between("berlin", "helsinki")
@@ -89,6 +90,7 @@ def test_a_name_that_is_renamed_over_a_restart_keeps_its_site(sites):
     assert [site.fetch().site for site in lab.sites] == ["helsinki", "helsinki"]
 
 
+@pytest.mark.slow
 def test_256_names_move_by_one_command(sites):
     lab = sites(names={f"n{number}": MANUAL for number in range(256)}, changes=PATIENT)
     wait_for_ok(lab.start(wait=False))

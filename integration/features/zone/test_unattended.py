@@ -5,6 +5,8 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pytest
+
 from lab import wait_until
 from lab.zone import QUICK_CHECK, Application, ask, pool, refused, succeeded
 
@@ -98,6 +100,7 @@ def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
     zone.reload()
 
 
+@pytest.mark.slow
 def test_one_of_two_servers_is_forgotten_unless_it_is_drained_or_still_serves(zone):
     first, second = zone.add(2)
     zone.reload(cluster={"forget_after": "5s"})

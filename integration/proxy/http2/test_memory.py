@@ -32,6 +32,7 @@ def stall_connections(site):
 
 
 @pytest.mark.parametrize("stall", [stall_streams, stall_connections], ids=["h2", "http1"])
+@pytest.mark.slow
 def test_the_memory_of_stalled_downloads_is_given_back(fresh, stall):
     pki.replace(fresh.folder / "public/large", NOISE)
     pki.replace(fresh.folder / "public/small", b"ok")

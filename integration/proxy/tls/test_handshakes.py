@@ -113,6 +113,7 @@ def test_a_request_in_one_segment_with_finished_is_answered(site):
     assert get(site.prepare().handshake(holds_last_flight=True))[0].status == 200
 
 
+@pytest.mark.slow
 def test_testssl_finds_nothing_that_the_intermediate_profile_forbids(site):
     report = site.folder / "testssl.json"
     done = site.lan.client.run(

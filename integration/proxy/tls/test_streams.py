@@ -106,6 +106,7 @@ def read_to_end(wire):
 
 
 @each_sender
+@pytest.mark.slow
 def test_64_kib_of_records_arrive_byte_by_byte(site, sender):
     # The first record must be whole within a second: after that, an upload gets a new connection to the server.
     assert Passage(site, "http", sender, sender).is_prompt(range(1, 68000), record_size=1000, pause=1e-6)

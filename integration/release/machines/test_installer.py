@@ -81,6 +81,7 @@ def test_a_new_server_stays_off_and_an_earlier_one_stays_on(host):
     assert state(host, "nginx") == ["enabled", "active"]
 
 
+@pytest.mark.slow
 def test_the_next_run_finishes_one_that_was_killed(host):
     host.path("/etc/apt/apt.conf.d/kill").write_text('DPkg::Post-Invoke {"pkill -KILL -f install-package[s]";};\n')
     assert host.run("/root/install-packages", "nginx", check=False).returncode != 0
@@ -93,6 +94,7 @@ def test_the_next_run_finishes_one_that_was_killed(host):
 
 
 @pytest.mark.parametrize("name", ["HUP", "INT", "TERM"])
+@pytest.mark.slow
 def test_a_signal_between_unpacking_and_configuring_leaves_the_server_off(host, name):
     # A terminal signals apt as well.
     host.path("/etc/dpkg/dpkg.cfg.d/signal").write_text(
@@ -110,6 +112,7 @@ def test_a_unit_of_the_hosts_own_keeps_its_state(host):
     assert state(host, "nginx") == ["enabled", "active"]
 
 
+@pytest.mark.slow
 def test_a_server_that_was_removed_does_not_come_back(host):
     host.run("sh", "-ec", "apt-get update; apt-get install -y nginx; apt-get remove -y nginx")
     host.run("/root/install-packages", "nginx")

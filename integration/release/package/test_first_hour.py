@@ -5,6 +5,8 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from lab import Backend, Machine, pki, wait_until
 from lab.package import dependencies
 from support import ROOT
@@ -72,6 +74,7 @@ def test_the_third_join_starts_the_database(stage, package):
     assert shell(second, "runuser -u postgres -- psql -Atc 'select number, pg_is_in_recovery() from kept'") == "7|t\n"
 
 
+@pytest.mark.slow
 def test_init_and_join_enable_the_unit_and_name_a_firewall(machines):
     first, second = machines(2, packages=["nftables"])
     for machine in (first, second):

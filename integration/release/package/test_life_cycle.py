@@ -138,6 +138,7 @@ def test_an_agent_that_hangs_is_replaced(machines):
     wait_until(lambda: main_pid(machine) not in ("0", before), 30, "another agent")
 
 
+@pytest.mark.slow
 def test_a_stop_may_take_longer_than_systemd_allows_by_itself(machines):
     (machine,) = machines(clients=1)
     listener = 'listeners: {raw: {mode: tcp, bind: ["*:81"], pool: app}}\npools: {app: {servers: {s: "127.0.0.1:82"}, check: none}}\n'
@@ -158,6 +159,7 @@ def test_a_stop_may_take_longer_than_systemd_allows_by_itself(machines):
     assert machine.run("systemctl", "show", "--property=Result", "--value", "afloat").stdout == "success\n"
 
 
+@pytest.mark.slow
 def test_the_access_log_is_rotated_and_goes_on(machines):
     (machine,) = machines()
     log = "log: {access: {to: /var/log/afloat/access.log}}\n"
@@ -176,6 +178,7 @@ def test_the_access_log_is_rotated_and_goes_on(machines):
     assert "/first" in (folder / "access.log.1").read_text()
 
 
+@pytest.mark.slow
 def test_the_network_may_come_after_the_service(machines):
     (machine,) = machines()
     configure([machine])
@@ -188,6 +191,7 @@ def test_the_network_may_come_after_the_service(machines):
 
 
 @pytest.mark.parametrize("cut", [False, True], ids=["reboot", "power cut"])
+@pytest.mark.slow
 def test_each_node_in_turn_holds_goes_and_comes_back(machines, cut):
     three = machines(3)
     configure(three)

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from lab import wait_until
 
 CONFIGURATION = """
@@ -17,6 +19,7 @@ def is_well(machine):
     return machine.run("afloat", "status", check=False).returncode == 0
 
 
+@pytest.mark.slow
 def test_a_server_joins_and_a_run_reboots_it_and_the_core_with_its_own_node(machines):
     everyone = machines(4)
     *core, server = everyone

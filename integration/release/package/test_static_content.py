@@ -1,5 +1,7 @@
 """A directory that a static route serves is alike and readable on all members, or `apply` says why not."""
 
+import pytest
+
 from lab import wait_until
 from lab.zone import refused, succeeded
 
@@ -12,6 +14,7 @@ def status(machine, path):
     return machine.run("curl", "-so", "/dev/null", "-w", "%{http_code}", f"http://127.0.0.1/{path}").stdout
 
 
+@pytest.mark.slow
 def test_modes_stray_files_and_a_wrong_root(machines):
     first, second = machines(2)
     succeeded(shell(first, "afloat init --vip 192.0.2.100 --app 8080"))

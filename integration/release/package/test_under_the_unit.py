@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from lab import Machine, wait_until
 from lab.package import dependencies
 
@@ -48,6 +50,7 @@ def served(machine):
     return machine.run("curl", "-s", "http://127.0.0.1/").stdout
 
 
+@pytest.mark.slow
 def test_a_rollback_that_needs_a_restart_writes_the_file(machines):
     (machine,) = machines()
     file = machine.path(FILE)
@@ -94,6 +97,7 @@ def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(mac
     assert served(machine) == "second"
 
 
+@pytest.mark.slow
 def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(stage, package):
     everyone = [Machine(host, [*dependencies(package), "ufw"]).boot() for host in stage.lan(nodes=3).nodes]
     own, keys = everyone[0], {}
