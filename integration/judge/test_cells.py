@@ -1,4 +1,4 @@
-"""One cell of each column that needs no older release."""
+"""At least one cell of each column that needs no older release."""
 
 import pytest
 
@@ -15,6 +15,8 @@ CHOICE = [
     "dual/mtu/holder", "plain/kill-agent/holder", "all/move-twice/holder", "direct/deaf/holder", "bgp/route/holder",
     "dns/late-port/standby", "service/deaf/holder", "cloud/power/holder", "peer/power/holder",
 ]
+# No other test of `make test` shows these moves.
+FURTHER = ["plain/fw-vip/holder", "service/route/holder"]
 
 
 def test_the_choice_has_every_column():
@@ -28,7 +30,7 @@ def runs(request):
     return Hearing(RESULTS / "judge", verdicts.read_list()).run(selected, jobs=3)
 
 
-@pytest.mark.parametrize("cell", CHOICE)
+@pytest.mark.parametrize("cell", CHOICE + FURTHER)
 def test_a_cell_is_no_worse_than_listed(runs, cell):
     listed = verdicts.read_list()
     with invariant():
