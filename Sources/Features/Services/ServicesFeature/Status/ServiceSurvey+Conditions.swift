@@ -195,7 +195,7 @@ extension ServiceSurvey {
     }
   }
 
-  /// No database may use them, so it is only a warning.
+  /// The extensions may be unused, so it is only a warning.
   private func missingExtensions(_ database: DatabaseDetails, _ service: APIService) -> [String] {
     guard let leader: APIServiceMember = service.members.first(where: { $0.role == "leader" }),
       let own: [String] = database.extensions,
