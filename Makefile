@@ -27,7 +27,7 @@ packages-for-%:
 	@cluster/lab/install-dependencies $*
 
 dependencies:  ## install the Debian packages of all targets now; each target installs its own anyway
-	@cluster/lab/install-dependencies build lint package demo demo-sites test judge benchmark
+	@cluster/lab/install-dependencies build lint package demo demo-sites test guest judge benchmark
 
 build: packages-for-build  ## release build: .build/release/afloat with its two helper executables beside it
 	packaging/compile programs
@@ -60,7 +60,7 @@ sim: packages-for-build packages-for-runner  ## simulate over many seeds: make s
 fuzz: packages-for-build packages-for-runner  ## run every fuzzer for a while: make fuzz SECONDS=120 AREA=http
 	@$(RUN) fuzz $(AREAS) --seconds $(or $(SECONDS_EACH),$(SECONDS),120)
 
-prove: packages-for-test  ## the long proofs of AREA=, within 90 minutes; without it those of all areas, for hours
+prove: packages-for-test packages-for-guest  ## the long proofs of AREA=, within 90 minutes; without it those of all areas, for hours
 	@$(RUN) prove $(AREAS)
 
 judge: packages-for-judge build  ## every fault on every set-up, or CELLS="three */mtu"; ARGS=--help explains the marks and options

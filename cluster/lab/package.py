@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -40,7 +41,7 @@ def build_package(version: str = "") -> Path:
                     shutil.rmtree(earlier.parent)
             environment = {**os.environ, "AFLOAT_BIN": executables(), "AFLOAT_PACKAGE_OUTPUT": str(output),
                            "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
-            subprocess.run([ROOT / "packaging/build", version], env=environment, check=True)
+            subprocess.run([ROOT / "packaging/build", version], env=environment, stdout=sys.__stderr__, check=True)
         (output / "used").touch()
     (found,) = output.glob("afloat_*.deb")
     return found
