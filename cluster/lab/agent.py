@@ -179,8 +179,9 @@ class Cluster:
         member = parts.get("member", lambda node: node.address)
         members = "\n".join(f"    {node.name}: {member(node)}" for node in self.lan.nodes)
         interface = parts.get("interface", "eth0")
-        lines = ["cluster:", "  name: lab", f"  interface: {interface}", f"  key: {parts.get('keys', 'file:cluster.key')}",
-                 f"  heartbeat: {parts.get('heartbeat', self.heartbeat)}"]
+        lines = ["cluster:", "  name: lab", f"  interface: {interface}", f"  key: {parts.get('keys', 'file:cluster.key')}"]
+        if (heartbeat := parts.get("heartbeat", self.heartbeat)) is not None:
+            lines += [f"  heartbeat: {heartbeat}"]
         lines += [f"  {key}: {value}" for key, value in parts.get("cluster", {}).items()]
         lines += ["  members:", members]
         vip = {"addresses": f'["{self.vip}/64"]' if ":" in self.vip else f"[{self.vip}/24]", **parts.get("vip_options", {})}

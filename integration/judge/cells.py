@@ -6,6 +6,7 @@ from random import Random
 
 from judge.faults import FAULTS
 from judge.harmless import HARMLESS
+from judge.links import LINK_ROWS
 from judge.operations import OPERATIONS
 from judge.plants import EXPECTED, PLANTS
 from judge.rows import Environment, Row
@@ -15,7 +16,7 @@ from runner.areas import UsageError
 
 ROWS: dict[str, Row] = {**FAULTS, **OPERATIONS, **HARMLESS}
 CELLS = [f"{setup}/{name}/{target}" for name, row in ROWS.items() for setup, scene in SETUPS.items()
-         for target in row.targets_in(scene.traits)]
+         for target in row.targets_in(scene.traits) if Trait.GUEST not in scene.traits or name in LINK_ROWS]
 MOST_STEPS = 100
 
 
@@ -40,6 +41,10 @@ def _is_step(cell: str) -> bool:
     return cell in CELLS and not isinstance(row_of(cell), Environment) and Trait.PEER not in traits_of(cell)
 
 
+def _matches(cell: str, pattern: str) -> bool:
+    return fnmatchcase(f"{cell}/", f"{pattern}/*") and (Trait.GUEST not in traits_of(cell) or setup_of(cell) == setup_of(pattern))
+
+
 def _matching(pattern: str) -> list[str]:
     if "+" in pattern:
         if len(steps_of(pattern)) > MOST_STEPS:
@@ -47,7 +52,7 @@ def _matching(pattern: str) -> list[str]:
         if wrong := [step for step in steps_of(pattern) if not _is_step(step)]:
             raise UsageError(f"A history cannot have the step {wrong[0]}. An example is three/power/holder+reload/holder.")
         return [pattern]
-    if found := [pattern] if pattern in EXPECTED else [cell for cell in CELLS if fnmatchcase(f"{cell}/", f"{pattern}/*")]:
+    if found := [pattern] if pattern in EXPECTED else [cell for cell in CELLS if _matches(cell, pattern)]:
         return found
     raise UsageError(f"No cell matches '{pattern}'. A cell is SETUP/ROW/TARGET, and patterns look like three or */mtu.\n"
                      f"  set-ups: {' '.join(SETUPS)}\n  rows: {' '.join(ROWS)}\n  targets: holder standby cluster")

@@ -40,9 +40,12 @@ def power(scene: Scene, node: Node) -> Iterator[bool]:
 
 
 def cable(scene: Scene, node: Node, is_second: bool = False) -> Iterator[bool]:
-    scene.lan.pull_cable(node.host, is_second)
-    yield node.host.run("cat", f"/sys/class/net/eth{is_second:d}/carrier").stdout == "0\n"
-    scene.lan.plug_cable(node.host, is_second)
+    cables = [False, True] if Trait.BOND in scene.traits else [is_second]
+    for one in cables:
+        scene.lan.pull_cable(node.host, one)
+    yield all(node.host.run("cat", f"/sys/class/net/eth{one:d}/carrier").stdout == "0\n" for one in cables)
+    for one in cables:
+        scene.lan.plug_cable(node.host, one)
 
 
 def drop(matches: Sequence[str], proof: Proof, in_firewall: bool = False) -> Change:
@@ -50,8 +53,9 @@ def drop(matches: Sequence[str], proof: Proof, in_firewall: bool = False) -> Cha
     def change(scene: Scene, node: Node) -> Iterator[bool]:
         place = (node.host.namespace, "inet", "input") if in_firewall else (scene.lan.switch, "bridge", "forward")
         servers = "-".join(one.address for one in scene.lan.backends)
+        ports = f"{{ {node.name}, {node.name}-b }}" if Trait.BOND in scene.traits else node.name
         assert pings(scene.router, node.host.address, size=FULL_SIZE), "the node was unreachable before the fault"
-        with filtering(*place, (f"{match.format(node=node.name, scene=scene, servers=servers)} drop" for match in matches)):
+        with filtering(*place, (f"{match.format(node=ports, scene=scene, servers=servers)} drop" for match in matches)):
             yield proof(scene, node)
     return change
 

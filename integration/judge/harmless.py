@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import partial
 from random import Random
 
-from judge import firewalls
+from judge import firewalls, links
 from judge.faults import both_ways, drop, is_cut_off
 from judge.network import filtering, inside, ip, pings
 from judge.rows import Disturbance, Environment, Row, Targets
@@ -96,4 +96,5 @@ HARMLESS: dict[str, Row] = {
     "scan": Disturbance(port_scan, targets=Targets.CLUSTER),
     "slight-loss": Disturbance(drop(both_ways("numgen random mod 100 < 1"), loses_some), targets=Targets.HOLDER),
     "late-port": Disturbance(late_port, may_alert=True, swaps_roles=True, targets=Targets.STANDBY),
+    "port-switch": Disturbance(links.switch_ports, swaps_roles=True, has_downloads=True, has_default_timing=True, needs=Trait.BOND),
 }

@@ -12,7 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from judge import cells
+from judge.traits import Trait
 from judge.verdicts import HOLDS, UNDECIDED, Run, mark
+from lab import guest
 from runner.plan import SCRIPT_ENVIRONMENT
 
 MOST_RUNS = 3
@@ -53,7 +55,7 @@ class Hearing:
         return runs
 
     def _play(self, name: str, result: Path) -> Run:
-        limit = SECONDS_PER_STEP * len(cells.steps_of(name))
+        limit = (guest.TIME_LIMIT if Trait.GUEST in cells.traits_of(name) else SECONDS_PER_STEP) * len(cells.steps_of(name))
         command = ["timeout", "--kill-after=20", str(limit), sys.executable, "-m", "judge.play", name]
         # Agents would send their alerts to the host's proxy.
         environment = {key: value for key, value in os.environ.items() if not key.lower().endswith("_proxy")} | SCRIPT_ENVIRONMENT

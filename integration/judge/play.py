@@ -15,11 +15,12 @@ from judge.scene import Scene
 from judge.setups import SETUPS
 from judge.traits import Trait
 from judge.verdicts import Run
-from lab import Violation
+from lab import Violation, guest
 
 
 def _play(scene: Scene, steps: list[str], observations: list[Observation]) -> None:
     """Stops at the first step that fails, whose observation is then the last."""
+    scene.has_default_timing = any(cells.row_of(step).has_default_timing for step in steps)
     scene.build_network()
     first = cells.row_of(steps[0])
     assert not isinstance(first, Environment) or first.arrange(scene), "the row had no effect"
@@ -59,6 +60,8 @@ def play(name: str) -> Run:
 
 
 if __name__ == "__main__":
+    if Trait.GUEST in cells.traits_of(sys.argv[1]) and not guest.is_inside():
+        sys.exit(guest.run(["python3", "-m", "judge.play", sys.argv[1]], time_limit=guest.TIME_LIMIT * len(cells.steps_of(sys.argv[1]))))
     print(json.dumps(asdict(play(sys.argv[1]))), flush=True)
     # An orderly exit would wait for the clients' timeouts.
     os._exit(0)

@@ -1,5 +1,6 @@
 """Carries out one row on a running scene, and observes what the oracles need."""
 
+import contextlib
 import time
 from collections.abc import Callable, Iterator
 from time import monotonic as now
@@ -87,13 +88,19 @@ class Procedure:
             next(change, None)
         self._observe_healing()
 
-    def _operation(self, operation: Operation, node: Node) -> None:
+    @contextlib.contextmanager
+    def _downloading(self, findings: list[str]) -> Iterator[None]:
         self.scene.downloads_end.clear()
-        downloads, began = self.clients.download(self.scene.downloads), now()
-        assert not any(operation.commands(self.scene, node)), "a command did not exit 0"
+        downloads = self.clients.download(self.scene.downloads)
+        yield
         self.scene.downloads_end.set()
         if broken := [error for one in downloads if (error := one.result())]:
-            self.seen.damage.append(f"{len(broken)} of {len(downloads)} downloads break ({', '.join(sorted(set(broken)))})")
+            findings.append(f"{len(broken)} of {len(downloads)} downloads break ({', '.join(sorted(set(broken)))})")
+
+    def _operation(self, operation: Operation, node: Node) -> None:
+        with self._downloading(self.seen.damage):
+            began = now()
+            assert not any(operation.commands(self.scene, node)), "a command did not exit 0"
         self._observe_healing()
         if self.clients.outage(began):
             self.seen.damage.append(self.clients.summary(began))
@@ -105,7 +112,9 @@ class Procedure:
         # In a history, an earlier step's alert stays open for minutes if its subject has flapped.
         known = scene.alerts(self.earlier_alerts) if disturbance else []
         change = disturbance.change(scene, node) if disturbance else iter([True])
-        _watch(_strike(change) + HARMLESS_WATCH)
+        with self._downloading(reactions) if disturbance and disturbance.has_downloads else contextlib.nullcontext():
+            struck = _strike(change)
+        _watch(struck + HARMLESS_WATCH)
         next(change, None)
         self._observe_healing()
         if self.clients.outage(began):

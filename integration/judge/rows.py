@@ -25,6 +25,8 @@ class Row:
     targets: Targets = Targets.BOTH
     needs: Trait = Trait.NONE
     unless: Trait = Trait.NONE
+    # The cluster has neither `profile` nor `heartbeat`, also in the other steps of a history.
+    has_default_timing: bool = False
 
     def targets_in(self, traits: Trait) -> list[str]:
         if self.needs not in traits or self.unless & traits or (Trait.PEER in traits and not isinstance(self, Fault)):
@@ -60,6 +62,8 @@ class Disturbance(Row):
     may_alert: bool = False
     # The VIP moves first, so that the standby outranks the holder.
     swaps_roles: bool = False
+    # Downloads run during the change, because visits can miss an event of milliseconds.
+    has_downloads: bool = False
 
 
 @dataclass(frozen=True)

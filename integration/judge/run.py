@@ -13,7 +13,7 @@ from judge import cells, setups, table, verdicts
 from judge.hearing import Hearing
 from judge.oracles import ORACLES
 from judge.traits import Trait
-from lab import sweep
+from lab import guest, sweep
 from run_all import positive
 from runner.areas import UsageError
 from support import ROOT
@@ -76,6 +76,10 @@ def main(words: Sequence[str]) -> int:
         return 0
     if any(Trait.OLDER in cells.traits_of(name) for name in names):
         setups.older_programs()
+    if any(Trait.GUEST in cells.traits_of(name) for name in names):
+        guest.prepare()
+        # Unlike a lab on the host, a guest keeps a core busy.
+        options.jobs = min(options.jobs, len(os.sched_getaffinity(0)))
     sweep()
     try:
         return report(Hearing(RESULTS, listed, options.resume).run(names, options.jobs), listed)

@@ -42,6 +42,8 @@ class Scene:
     # The argument of `afloat move`.
     movable = "web"
     visits_per_second, downloads = 5, 12
+    # A row can ask for it. Only set-ups in the guest comply, because a busy host stalls for longer than the default timing allows.
+    has_default_timing = False
 
     def __init__(self) -> None:
         self.vips = {4: self.vip} | ({6: self.vip6} if Trait.IPV6 in self.traits else {})

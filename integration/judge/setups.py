@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from judge import names, web
+from judge import links, names, web
 from judge.network import ip
 from judge.peer import Peer
 from judge.scene import NETWORKS, Node, Scene
@@ -222,5 +222,5 @@ class Older(Mixed):
 SETUPS: dict[str, type[Scene]] = {
     "two": Two, "three": Three, "unicast": Unicast, "quorum": Quorum, "twonet": TwoNetworks, "dual": DualStack, "plain": Plain,
     "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "service": Service, "cloud": Cloud, "mixed": Mixed,
-    "older": Older, "peer": Peer,
+    "older": Older, "peer": Peer, "bond": links.Bond, "vlan": links.VLAN,
 }

@@ -1,4 +1,4 @@
-"""At least one cell of each column that needs no older release."""
+"""At least one cell of each column that needs neither an older release nor the guest."""
 
 import pytest
 
@@ -20,7 +20,7 @@ FURTHER = ["plain/fw-vip/holder", "service/route/holder"]
 
 
 def test_the_choice_has_every_column():
-    assert list(map(cells.setup_of, CHOICE)) == [name for name, scene in SETUPS.items() if Trait.OLDER not in scene.traits]
+    assert list(map(cells.setup_of, CHOICE)) == [name for name, scene in SETUPS.items() if not (Trait.OLDER | Trait.GUEST) & scene.traits]
 
 
 @pytest.fixture(scope="module")

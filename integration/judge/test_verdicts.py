@@ -2,7 +2,7 @@
 
 import pytest
 
-from judge import cells, table, verdicts
+from judge import cells, links, table, verdicts
 from judge.hearing import Hearing
 from judge.verdicts import Run
 from runner.areas import UsageError
@@ -49,6 +49,12 @@ def test_a_wrong_line_of_the_list_is_named(tmp_path, line):
 def test_a_pattern_without_cells_is_refused(pattern):
     with pytest.raises(UsageError):
         cells.select(["two", pattern])
+
+
+def test_the_guest_runs_only_link_rows_and_only_on_request():
+    assert not {"bond", "vlan"} & set(map(cells.setup_of, cells.select(["*", "*/mtu"])))
+    assert {cell.split("/")[1] for cell in cells.select(["bond", "vlan"])} == set(links.LINK_ROWS)
+    assert [cell for cell in cells.CELLS if "port-switch" in cell] == ["bond/port-switch/holder", "bond/port-switch/standby"]
 
 
 def test_a_seed_gives_one_history_that_can_be_replayed():

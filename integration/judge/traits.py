@@ -15,6 +15,9 @@ class Trait(Flag):
     SECOND_NETWORK = auto()
     BGP = auto()
     CLOUD = auto()
+    BOND = auto()
+    # The lab runs under QEMU, and only if a pattern names the set-up.
+    GUEST = auto()
     # The clients are watched for a relapse.
     LONG_WATCH = auto()
     # Some nodes run the previous release.
