@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import time
+from typing import Any
 
 from . import local_api
 
@@ -134,10 +135,15 @@ class Agent:
         command = [os.path.join(self.programs, "afloat"), *arguments]
         return self.host.run(*command, check=False, timeout=timeout, env=environment)
 
+    def _poll(self, route: str) -> Any:
+        """Takes as long as a command would, because the children's reports lag behind an action."""
+        time.sleep(0.1)
+        return local_api.get(self.socket, route, timeout=10)
+
     def query(self, *arguments):
         """The JSON that a command prints, or None while the agent does not answer."""
         if len(arguments) == 1 and arguments[0] in PLAIN_QUERIES:
-            return local_api.get(self.socket, arguments[0], timeout=10)
+            return self._poll(arguments[0])
         done = self.afloat(*arguments, "--json")
         try:
             return None if "no agent" in done.stderr else json.loads(done.stdout)
@@ -153,7 +159,7 @@ class Agent:
 
     def server_states(self, pool="app"):
         """Server → state, as this node's balancer sees it."""
-        for one in local_api.get(self.socket, "pools", timeout=10) or []:
+        for one in self._poll("pools") or []:
             if one["name"] == pool:
                 return {server["name"]: server["state"] for server in one["servers"]}
         return {}

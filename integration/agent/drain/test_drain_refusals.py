@@ -66,7 +66,7 @@ def test_a_node_with_a_full_state_disk_is_drained_and_records_that_later(stage):
     assert drained.returncode == 0, drained.stdout + drained.stderr
     assert f"applied on {one.name}, but not saved to its disk" in drained.stdout and "no space left" in drained.stdout
     assert any("in memory only" in line for line in one.query("status")["warnings"])
-    assert other.query("status")["drains"][0]["phase"] == "drained"
+    wait_until(lambda: other.query("status")["drains"][0]["phase"] == "drained", 10, "the end of the drain")
     ordered = other.afloat("server", "app/n2", "weight", "50")
     assert f"applied on {one.name}, but not saved to its disk" in ordered.stdout and "not confirmed" not in ordered.stdout
     os.unlink(filler)
@@ -106,14 +106,14 @@ def test_a_drain_lasts_as_long_as_asked_for_where_a_clock_is_far_ahead(stage, tm
     cluster.give_time_to_settle()
     wait_until(lambda: set(other.server_states().values()) == {"up"}, 15, "servers")
     wait_until(lambda: any("clock of n1 is 11 min ahead" in line for line in other.query("status")["warnings"]), 10, "a warning")
-    assert any("clock of n2 is 11 min behind" in line for line in one.query("status")["warnings"])
+    wait_until(lambda: any("clock of n2 is 11 min behind" in line for line in one.query("status")["warnings"]), 10, "a warning")
     doctor = other.afloat("doctor", "--config", other.configuration, "--for", "1s")
     assert "the clock of n1 is 700" in doctor.stdout or "the clock of n1 is 699" in doctor.stdout, doctor.stdout
     # Somebody who stays keeps the drain from its end.
     client = cluster.lan.client.connect(cluster.vip, 80)
     client.sendall(b"GET / HTTP/1.1\r\nHost: t\r\n")
     assert other.afloat("drain", "n1", "--deadline", "10m", "--on-deadline", "force", "--detach").returncode == 0
-    wait_until(lambda: one.query("status")["drains"], 5, "the drain")
+    wait_until(lambda: all(agent.server_states()["n1"] == "drain" for agent in (one, other)), 5, "the drain")
     for _ in range(10):
         for agent in (one, other):
             assert agent.query("status")["drains"][0]["phase"] != "deadline_passed"

@@ -138,7 +138,7 @@ def test_a_server_that_was_drained_stays_drained_over_a_restart(lone):
     lone.stop()
     lone.start()
     wait_until(lambda: os.path.exists(lone.socket) and lone.balancer, 15, "a new balancer")
-    wait_until(lambda: lone.server_states()["s1"] == "drain", 10, "the drain, again")
+    wait_until(lambda: lone.server_states().get("s1") == "drain", 10, "the drain, again")
     assert lone.afloat("server", "app/s1", "ready").returncode == 0
     wait_until(lambda: lone.server_states()["s1"] != "drain", 5, "its end")
 

@@ -2,7 +2,7 @@
 
 import contextlib
 
-from lab import Agent, Lan, wait_until
+from lab import Agent, Lan, local_api, wait_until
 from support.proxy.peers import Server, Wire
 
 CONFIGURATION = """listeners:
@@ -60,7 +60,7 @@ def start_with(lan, servers, text):
     def ready():
         assert agent.running(), f"the agent ended: {lone.logs()}"
         # The agent listens before it has one, and that may serve before the agent answers commands.
-        if agent.balancer is None or agent.query("status") is None:
+        if agent.balancer is None or local_api.get(agent.socket, "figures") is None:
             return False
         try:
             lan.client.connect(lan.nodes[0].address, 80, timeout=1).close()

@@ -9,7 +9,7 @@ from pathlib import Path
 from string import Template
 from typing import Self
 
-from lab import Agent, Lan, pki, wait_until
+from lab import Agent, Lan, local_api, pki, wait_until
 from support.proxy.lone_balancer import Lone
 from support.proxy.peers import Server, Wire
 from support.proxy.tls_peers import CLIENTS, NAME, ROOT, SecureWire, client_context
@@ -59,7 +59,8 @@ class Site(Lone):
     def start(self, text: str) -> Self:
         def ready() -> bool:
             assert self.agent.running(), f"the agent ended: {self.logs()}"
-            return bool(self.agent.balancer and self.agent.query("listeners"))
+            # The API lists the listeners before the balancer serves, but has no statistics until then.
+            return bool(local_api.get(self.agent.socket, "figures") and self.agent.balancer)
 
         self._write(text)
         self.agent.start()
