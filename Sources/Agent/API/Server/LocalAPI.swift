@@ -15,12 +15,17 @@ package struct LocalAPI: Service {
   private let group: String?
   private let environment: APIEnvironment
   private let logger: Logger
+  private let onListening: @Sendable () -> Void
 
-  package init(path: String, group: String?, environment: APIEnvironment, logger: Logger) {
+  package init(
+    path: String, group: String?, environment: APIEnvironment, logger: Logger,
+    onListening: @escaping @Sendable () -> Void
+  ) {
     self.path = path
     self.group = group
     self.environment = environment
     self.logger = logger
+    self.onListening = onListening
   }
 
   /// Gives the socket to the members of `group`; nil: to those of the usual one where there is one, else to root alone.
@@ -37,13 +42,14 @@ package struct LocalAPI: Service {
     let application = Application(
       responder: APIRoutes(environment),
       configuration: ApplicationConfiguration(address: .unixDomainSocket(path: path), serverName: "afloat"),
-      onServerRunning: { [path, group, logger] _ in
+      onServerRunning: { [path, group, logger, onListening] _ in
         do {
           // Created under a umask that gives others nothing.
           try Self.grant(path, to: group)
           try Files.changeMode(path, to: 0o660)
         } catch { logger.error("\(error)") }
         logger.info("API listening", metadata: ["socket": "\(path)"])
+        onListening()
       },
       logger: quiet)
     try await withThrowingTaskGroup(of: Void.self) { group in

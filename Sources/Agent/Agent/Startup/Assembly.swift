@@ -154,7 +154,8 @@ struct Assembly {
   private var services: [any Service] {
     let (agent, directories, member, supervisor, lateParts) = (agent, directories, member, supervisor, lateParts)
     let api = LocalAPI(
-      path: directories.socketPath, group: agent.configuration.api.group, environment: agent, logger: context.logger)
+      path: directories.socketPath, group: agent.configuration.api.group, environment: agent, logger: context.logger,
+      onListening: supervisor.notice.noteAPI)
     let lifetime = Work {
       if let member {
         try await cancelWhenGracefulShutdown { try await member.run(with: lateParts) }

@@ -54,6 +54,7 @@ package final class Supervisor: ChildControls {
   let events: EventLog
   let logger: Logger
   let manager: ServiceManager
+  let notice: ReadinessNotice
   let wakeUp: WakeUp
   let packetSocketDescriptor: Int32?
   /// Nil for a lone balancer.
@@ -78,6 +79,7 @@ package final class Supervisor: ChildControls {
     listening = Mutex(sockets)
     self.events = events
     self.manager = manager
+    notice = ReadinessNotice(to: manager)
     self.logger = logger
     self.gate = gate
     wakeUp = try WakeUp()

@@ -266,7 +266,7 @@ final class SupervisorLoop {
     let complete = (plan.elector == nil || elector.isReady) && (plan.balancer == nil || balancer.isReady)
     guard complete || now >= readyAtLatest else { return }
     saidReady = true
-    supervisor.manager.ready(complete ? "serving as \(plan.node)" : "serving as \(plan.node), but not fully started")
+    supervisor.notice.noteChildren("serving as \(plan.node)" + (complete ? "" : ", but not fully started"))
   }
 
   // MARK: Stopping
