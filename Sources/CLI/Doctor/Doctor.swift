@@ -303,7 +303,12 @@ package struct Doctor: Sendable {
     let measuring = try? Stalls.begin(duration)
     var heard = probing.listen(duration, network)
     let stalls = measuring?.wait() ?? []
-    findings.append(Stalls.judge(stalls, (cluster.heartbeat, cluster.deadAfter)))
+    let silence: TimeSpan = Bond.longestSilence(of: cluster.interfaces)
+    let deadAfter: Int = configuration?.cluster?.deadAfter(outlasting: silence) ?? cluster.deadAfter
+    findings += BondLook.judge(
+      silence: silence, detection: cluster.heartbeat * Int64(deadAfter),
+      shortestLease: (cluster.vips.compactMap(\.lease) + (cluster.services ?? []).map(\.lease)).min())
+    findings.append(Stalls.judge(stalls, (cluster.heartbeat, deadAfter)))
     let links = agent?.members.first { $0.isSelf }?.links ?? []
     for index in heard.members.indices {
       if let member = agent?.members.first(where: { $0.name == heard.members[index].name }) {

@@ -14,6 +14,7 @@ extension Configuration {
       before.members = []
       after.members = []
       after.drainShares = before.drainShares
+      after.hasDefaultTiming = before.hasDefaultTiming
       (before.memberInterfaces, after.memberInterfaces) = ([:], [:])
       for name in other.members.map(\.name) where cluster.members.contains(where: { $0.name == name }) {
         lines += Changes.differences(

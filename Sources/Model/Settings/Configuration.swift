@@ -35,8 +35,19 @@ package struct Configuration: Equatable, Sendable {
     package var paths: PathsMode = .act
     /// Of members whose interfaces have other names than `interfaces`.
     package var memberInterfaces: [NodeName: [String]] = [:]
+    /// The file sets none of `profile`, `heartbeat` and `dead_after`.
+    package var hasDefaultTiming: Bool = false
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
+
+    /// The default detection time outlasts a bond's `silence`, as far as the limit of `dead_after` allows.
+    package func deadAfter(outlasting silence: TimeSpan) -> Int {
+      guard hasDefaultTiming else { return deadAfter }
+      return min(
+        max(deadAfter, Int((silence.nanoseconds - 1) / heartbeat.nanoseconds) + 1), Self.deadAfterRange.upperBound)
+    }
+
+    static let deadAfterRange: ClosedRange<Int> = 2...100
   }
 
   package enum Predecessor: String, Sendable { case keepalived }

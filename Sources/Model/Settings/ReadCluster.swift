@@ -32,7 +32,7 @@ extension Reader {
     let profile = self.profile(fields["profile"]) ?? (spansSites ? Profile.wan : Profile.none)
     let heartbeat =
       duration(fields["heartbeat"], .milliseconds(1) ... .seconds(10), example: "10ms") ?? profile.heartbeat
-    let deadAfter = integer(fields["dead_after"], 2...100) ?? 3
+    let deadAfter = integer(fields["dead_after"], Configuration.Cluster.deadAfterRange) ?? 3
     let aloneAfter = duration(fields["alone_after"], .zero ... .seconds(3600), example: "5s") ?? .seconds(5)
     var shares = drainShares(fields["max_draining"])
     let coreShare = shares.removeValue(forKey: ZoneTerms.coreLabel)
@@ -51,7 +51,8 @@ extension Reader {
       lease: profile.lease, deadAfter: deadAfter, aloneAfter: aloneAfter,
       maximumDraining: coreShare?.limit(of: members.count) ?? 1, members: members, drainShares: shares,
       zonePort: zonePort, adopt: adopt, apply: apply, forgetAfter: forgetAfter, paths: paths,
-      memberInterfaces: memberInterfaces(fields["members"], interfaces))
+      memberInterfaces: memberInterfaces(fields["members"], interfaces),
+      hasDefaultTiming: ["profile", "heartbeat", "dead_after"].allSatisfy { fields[$0] == nil })
   }
 
   /// A key that must be there.
