@@ -27,6 +27,8 @@ package struct ServiceView: Codable, Equatable, Sendable {
     package var responding: [UInt16] = []
     /// They have accepted connections before, and no longer respond.
     package var closed: [UInt16] = []
+    /// This member has a pool with `role: leader`, and gets no response at the VIP.
+    package var isPoolCutOff: Bool?
 
     package init(leader: NodeName) { self.leader = leader }
   }

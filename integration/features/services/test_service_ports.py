@@ -43,3 +43,19 @@ def test_a_port_that_the_leaders_firewall_closes_is_critical_on_every_node(stage
     wait_until(lambda: all(closed(one) == expected for one in cluster.agents), 25, "the condition on every node", every=0.2)
     first.host.run("nft", "delete table inet wall")
     wait_until(lambda: not any(closed(one) for one in cluster.agents), 15, "the end of the condition", every=0.2)
+
+
+@pytest.mark.slow
+def test_a_member_whose_pool_does_not_lead_to_the_leader_is_named(stage):
+    cluster = stage.cluster(cluster={"profile": "vm"}, extra=[
+        "services: {job: {run: {check: /bin/true, promote: /bin/true, demote: /bin/true}, ports: [5672], vip: web}}",
+        'listeners: {job: {bind: ["127.0.0.1:5000"], mode: tcp, pool: job}}', "pools: {job: {servers: {service: job, role: leader}}}"])
+    first = wait_until(lambda: leader(cluster), 20, "a leader")
+    first.host.start(sys.executable, "-c", LISTEN)
+    standby = next(one for one in cluster.agents if one is not first)
+    # Google's guest agent adds such a route.
+    standby.host.run("ip", "route", "add", "local", cluster.vip, "dev", "eth0")
+    expected = [("degraded", f"service job: on {standby.name}, the pool with `role: leader` does not reach {first.name} at the VIP")]
+    wait_until(lambda: closed(first) == expected, 30, "the condition", every=0.2)
+    standby.host.run("ip", "route", "del", "local", cluster.vip, "dev", "eth0")
+    wait_until(lambda: not closed(first), 15, "the end of the condition", every=0.2)

@@ -15,6 +15,8 @@ final class LeaderProbes: Sendable {
     var leader: NodeName
     var address: IPAddress
     var vip: IPAddress?
+    /// The address at which a pool of this member expects the leader.
+    var pooled: Endpoint?
   }
 
   private struct ServicePort: Hashable, Sendable {
@@ -28,10 +30,14 @@ final class LeaderProbes: Sendable {
     /// The ports without a response in the last round, with their leader.
     var dropped: [ServicePort: NodeName] = [:]
     var results: [String: ServiceView.LeaderPorts] = [:]
+    /// By service: the rounds in a row without a response at `Target.pooled`.
+    var poolFailures: [String: Int] = [:]
   }
 
   private static let interval = TimeSpan.seconds(3)
   private static let timeout = TimeSpan.seconds(2)
+  /// A VIP needs time to follow its leader.
+  private static let poolFailureLimit: Int = 2
   /// A port that has been closed for longer is taken to admit only certain clients.
   private static let openLifetime = TimeSpan.seconds(3_600)
 
@@ -60,12 +66,14 @@ final class LeaderProbes: Sendable {
       if let vip = target.vip, networks.contains(where: { $0.contains(vip) }) { address = vip }
       return target.ports.map { Endpoint(address: address, port: $0) }
     }
-    let outcomes = PortProbe.run(Array(endpoints.joined()), timeout: Self.timeout)
+    let outcomes = PortProbe.run(
+      Array(Set(endpoints.joined()).union(targets.compactMap(\.pooled))), timeout: Self.timeout)
     let now = Clock.monotonic
     state.withLock { state in
       let droppedBefore = state.dropped
       state.dropped = [:]
-      state.results = [:]
+      let leadersBefore: [String: NodeName] = exchange(&state.results, with: [:]).mapValues(\.leader)
+      let failuresBefore: [String: Int] = exchange(&state.poolFailures, with: [:])
       state.openAt = state.openAt.filter { now - $0.value < Self.openLifetime }
       for (target, probed) in zip(targets, endpoints) {
         var result = ServiceView.LeaderPorts(leader: target.leader)
@@ -80,6 +88,13 @@ final class LeaderProbes: Sendable {
             // One round alone may have met a handover.
             if droppedBefore[port] == target.leader { result.closed.append(port.number) }
           }
+        }
+        if let pooled: Endpoint = target.pooled, outcomes[pooled] != .open,
+          leadersBefore[target.service] == target.leader
+        {
+          let count: Int = failuresBefore[target.service, default: 0] + 1
+          state.poolFailures[target.service] = count
+          if count >= Self.poolFailureLimit { result.isPoolCutOff = true }
         }
         state.results[target.service] = result
       }

@@ -224,17 +224,21 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let plan = plan
     let kept = controls.view.keptVIPs
     var targets: [LeaderProbes.Target] = []
-    for service in plan.services where service.kind != .postgresql && !service.ports.isEmpty {
+    for service in plan.services where !service.ports.isEmpty {
       guard let leader = views.leader(of: service.name), leader != plan.node,
         let member = plan.cluster.members.first(where: { $0.name == leader })
       else { continue }
       // A VIP whose connections this node keeps would lead back here.
       if let name = service.vip, kept.contains(name) { continue }
-      let vip = plan.cluster.vips.first { $0.name == service.vip }
+      let vip: IPAddress? = plan.cluster.vips.first { $0.name == service.vip }?.addresses.first?.address
+      let pooled: Endpoint? = plan.balancer?.pools.filter { $0.ofService?.service == service.name }.flatMap(\.servers)
+        .first { $0.endpoint.address == vip }?.endpoint
+      // PostgreSQL's replicas test the leader's port themselves.
+      let ports: [UInt16] = service.kind == .postgresql ? [] : service.ports
+      guard !ports.isEmpty || pooled != nil else { continue }
       targets.append(
         LeaderProbes.Target(
-          service: service.name, ports: service.ports, leader: leader, address: member.address,
-          vip: vip?.addresses.first?.address))
+          service: service.name, ports: ports, leader: leader, address: member.address, vip: vip, pooled: pooled))
     }
     probes.probeIfDue(targets, now: now)
   }

@@ -48,6 +48,14 @@ extension ServiceSurvey {
         "service \(name): no member can reach TCP port \(closed.shortList) of the leader \(leader)",
         remedy: "check its firewall", nodes: [leader.text])
     }
+    let cutOff: [String] = serviceViews.membersCutOff(from: leader, of: name).map(\.text)
+    if !cutOff.isEmpty, !found.contains(where: { $0.code == .servicePortClosed }) {
+      add(
+        .degraded, .servicePortClosed,
+        "service \(name): on \(cutOff.shortList), the pool with `role: leader` does not reach \(leader) at the VIP",
+        remedy: "check the firewall and the route to the VIP, or let the applications list the members' own addresses",
+        nodes: cutOff)
+    }
     if service.paused {
       add(
         .degraded, .servicePaused, "service \(name) is paused: no node takes over if the leader fails",

@@ -135,6 +135,11 @@ package struct ServiceViews: Equatable, Sendable {
     return Set(results.flatMap(\.closed)).subtracting(results.flatMap(\.responding)).sorted()
   }
 
+  /// The members whose pool with `role: leader` does not lead to `leader`.
+  func membersCutOff(from leader: NodeName, of service: String) -> [NodeName] {
+    nodes(in: service) { $0.leaderPorts?.leader == leader && $0.leaderPorts?.isPoolCutOff == true }
+  }
+
   /// The newest term that any node knows.
   func term(of service: String) -> Term? {
     byNode.values.compactMap { views in
