@@ -190,8 +190,8 @@ let targets: [[Target]] = [
       module(
         "Agent",
         [
-          "API", "APIModel", "AgentKit", "Control", "Cryptography", "Gate", "Intents", "Kernel", "Primitives", "Quorum",
-          "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
+          "API", "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Gate", "Intents", "Kernel",
+          "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
         ]),
@@ -263,8 +263,7 @@ let targets: [[Target]] = [
         "CertificatesFeature",
         [
           "ACME", "ACMEClient", "APIModel", "AgentKit", "Certificates", "Control", "Cryptography", "DNSClient",
-          "Kernel",
-          "Primitives", "Settings", .product(name: "Logging", package: "swift-log"),
+          "Fitness", "Kernel", "Primitives", "Settings", .product(name: "Logging", package: "swift-log"),
         ]),
       tests("CertificatesFeatureTests", ["ACME", "AgentKit", "CertificatesFeature", "Primitives"]),
       tests("ACMETests", ["ACME", "Primitives"]),
@@ -322,7 +321,7 @@ let targets: [[Target]] = [
       module(
         "SteeringFeature",
         [
-          "APIModel", "AgentKit", "Control", "Intents", "Kernel", "Primitives",
+          "APIModel", "AgentKit", "Control", "Fitness", "Intents", "Kernel", "Primitives",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
     ]),
@@ -334,7 +333,7 @@ let targets: [[Target]] = [
       module(
         "DirectFeature",
         [
-          "APIModel", "AgentKit", "Control", "Direct", "Gate", "Kernel", "Primitives", "Settings", "Wire",
+          "APIModel", "AgentKit", "Control", "Direct", "Fitness", "Gate", "Kernel", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
     ]),

@@ -15,11 +15,11 @@ TXT, OPT = 16, 41
 
 def serve(host: Host) -> None:
     records = (f"--txt-record={name}.example,{','.join(texts)}" for name, texts in RECORDS.items())
-    host.start("/usr/sbin/dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", f"--edns-packet-max={FULL_SIZE}",
-               *records, log="dnsmasq.log")
+    host.start("/usr/sbin/dnsmasq", "--keep-in-foreground", "--pid-file=", "--log-facility=-", "--conf-file=/dev/null", "--no-resolv",
+               "--no-hosts", f"--edns-packet-max={FULL_SIZE}", *records, log="dnsmasq.log")
 
 
-def _is_answered(link: socket.socket, name: str) -> bool:
+def is_answered(link: socket.socket, name: str) -> bool:
     question = bytes([len(name)]) + name.encode() + b"\x07example\0" + struct.pack("!2H", TXT, 1)
     with contextlib.suppress(TimeoutError):
         link.send(struct.pack("!6H", 1, 0, 1, 0, 0, 1) + question + struct.pack("!x2H6x", OPT, FULL_SIZE))
@@ -36,7 +36,7 @@ def look_up(source: str, vip: str, limit: float) -> str:
             link.bind((source, 0))
             link.connect((vip, 53))
             for name in RECORDS:
-                while not _is_answered(link, name):
+                while not is_answered(link, name):
                     if time.monotonic() > end:
                         return "unanswered"
     except OSError as error:

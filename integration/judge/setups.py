@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import socket
 from pathlib import Path
 from typing import Any
 
@@ -60,7 +61,7 @@ class Plain(Scene):
     def start_cluster(self) -> None:
         """The members learn the port from its clients, so a cluster in use knows it before the event."""
         def is_probed() -> bool:
-            self.bystander.connect(self.vip, self.port).close()
+            self.visit_once()
             checks = self.nodes[0].query("vips")[0].get("checks", [])
             return all("ports" in one["good"] for one in checks)
 
@@ -68,6 +69,9 @@ class Plain(Scene):
         # Some firewalls admit neither the bystander nor the probes.
         with contextlib.suppress(OSError):
             wait_until(is_probed, 60, "probes of the application's port", every=0.5)
+
+    def visit_once(self) -> None:
+        self.bystander.connect(self.vip, self.port).close()
 
 
 class ServeAll(Scene):
@@ -128,10 +132,9 @@ class BGP(Scene):
         self.cluster.start_daemon(node)
 
 
-class NameServer(Scene):
+class NameServer(Plain):
     """A pair with dnsmasq on both nodes."""
 
-    traits = Trait.NONE
     size, port, downloads = 2, 53, 0
 
     def start_application(self) -> None:
@@ -140,6 +143,25 @@ class NameServer(Scene):
 
     def visit(self, source: str, vip: str, limit: float) -> str:
         return names.look_up(source, vip, limit)
+
+    def visit_once(self) -> None:
+        with self.bystander.socket(socket.SOCK_DGRAM) as link:
+            link.settimeout(names.RETRY_INTERVAL)
+            link.connect((self.vip, self.port))
+            if not names.is_answered(link, "small"):
+                raise TimeoutError
+
+
+class DirectMembers(NameServer):
+    """A direct listener spreads the queries over the name servers of three members."""
+
+    traits = Trait.SERVE_ALL
+    size, further_ports = 3, ("7079/udp",)
+    start_cluster = Scene.start_cluster
+
+    def sections(self) -> dict[str, Any]:
+        return {"listeners": {"dns": {"bind": [f"{self.vip}:53/udp"], "mode": "direct", "pool": "dns", "session": "none"}},
+                "pools": {"dns": {"servers": {one.name: f"{one.address}:53" for one in self.lan.nodes}, "check": "tcp"}}}
 
 
 class Service(Scene):
@@ -221,6 +243,6 @@ class Older(Mixed):
 
 SETUPS: dict[str, type[Scene]] = {
     "two": Two, "three": Three, "unicast": Unicast, "quorum": Quorum, "twonet": TwoNetworks, "dual": DualStack, "plain": Plain,
-    "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "service": Service, "cloud": Cloud, "mixed": Mixed,
-    "older": Older, "peer": Peer, "bond": links.Bond, "vlan": links.VLAN,
+    "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "members": DirectMembers, "service": Service, "cloud": Cloud,
+    "mixed": Mixed, "older": Older, "peer": Peer, "bond": links.Bond, "vlan": links.VLAN,
 }

@@ -10,13 +10,17 @@ package final class SYNWatcher {
 
   private let socket: FileDescriptor
 
-  package init(port: UInt16, family: IPAddress.Family) throws(SystemError) {
+  private init(_ family: IPAddress.Family, protocol number: Int) throws(SystemError) {
     let type = Int32(SOCK_RAW.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
     let raw = try checkedCall("open a raw socket") {
-      Glibc.socket(family == .v4 ? AF_INET : AF_INET6, type, Int32(IPPROTO_TCP))
+      Glibc.socket(family == .v4 ? AF_INET : AF_INET6, type, Int32(number))
     }
     socket = FileDescriptor(owning: raw)
-    try checkedCall("attach a filter") { afloat_keep_opening_segments(raw, port, family == .v4 ? 1 : 0) }
+  }
+
+  package convenience init(port: UInt16, family: IPAddress.Family) throws(SystemError) {
+    try self.init(family, protocol: IPPROTO_TCP)
+    try checkedCall("attach a filter") { afloat_keep_opening_segments(socket.raw, port, family == .v4 ? 1 : 0) }
     // Other segments may have arrived before the filter.
     _ = sources()
   }
@@ -24,6 +28,16 @@ package final class SYNWatcher {
   /// Watches all ports of an address that this host has.
   package convenience init(at address: IPAddress) throws(SystemError) {
     try self.init(port: 0, family: address.family)
+    try bind(to: address)
+  }
+
+  /// UDP has no opening segments, so every datagram counts as an attempt.
+  package convenience init(ofDatagramsAt address: IPAddress) throws(SystemError) {
+    try self.init(address.family, protocol: IPPROTO_UDP)
+    try bind(to: address)
+  }
+
+  private func bind(to address: IPAddress) throws(SystemError) {
     var (storage, length) = PeerSocket.address(Endpoint(address: address, port: 0))
     try checkedCall("watch \(address)") { afloat_bind(socket.raw, &storage, length) }
     _ = sources()

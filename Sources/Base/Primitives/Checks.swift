@@ -21,8 +21,16 @@ package struct Checks: OptionSet, Hashable, Codable, Sendable {
   package static let listeners: Checks = Checks(rawValue: 1 << 16)
   package static let files: Checks = Checks(rawValue: 1 << 17)
   package static let certificates: Checks = Checks(rawValue: 1 << 18)
+  /// Its tunnel, its heartbeats or its handshakes fail, so it should serve no share.
+  package static let steering: Checks = Checks(rawValue: 1 << 19)
+  /// The implied requirement of BGP VIPs.
+  package static let bgp: Checks = Checks(rawValue: 1 << 20)
+  /// It has a BGP session in some family of the VIP.
+  package static let sessions: Checks = Checks(rawValue: 1 << 21)
+  /// Its link is dead or its default route is gone. This check needs no probes, and is faster than those of `paths`.
+  package static let uplink: Checks = Checks(rawValue: 1 << 22)
 
-  package static var requirements: Checks { Checks(rawValue: 0xff).union(.readiness) }
+  package static var requirements: Checks { Checks(rawValue: 0xff).union(.readiness).union(.bgp) }
   package static var gateways: Checks { gateway(.v4).union(gateway(.v6)) }
   package static var paths: Checks { link.union(route(.v4)).union(route(.v6)).union(gateways) }
 }

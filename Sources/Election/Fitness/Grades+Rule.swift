@@ -5,7 +5,7 @@ package import Primitives
 extension Grades {
   /// An earlier release sends no grades, but makes itself ineligible if it fails one of these checks.
   package static func ofOlderMember(isEligible: Bool) -> Grades {
-    var grades: Grades = Grades(good: Checks.serving.union(.content).subtracting(.paths))
+    var grades: Grades = Grades(good: Checks.serving.union(.content).union(.uplink).subtracting(.paths))
     grades.isAvailable = isEligible
     return grades
   }
@@ -22,13 +22,17 @@ extension Grades {
       guard bad.intersection(counted).isSubset(of: other.bad) else { return false }
       return good.subtracting(bad).intersection(counted).isDisjoint(with: other.bad) ? nil : true
     }
-    return verdict(.requirements) ?? verdict(.serving) ?? verdict(.content) ?? false
+    // A member without sessions serves nobody, whereas one that fails a requirement may serve some.
+    if let decided: Bool = verdict(.sessions) { return decided }
+    // Its daemon may be unable to announce what the other still announces.
+    if bad.contains(.bgp) { return false }
+    return verdict(.requirements) ?? verdict(.uplink) ?? verdict(.serving) ?? verdict(.content) ?? false
   }
 }
 
 extension Checks {
   /// Each of these faults can fail every client, so none is preferred to another.
-  fileprivate static var serving: Checks { paths.union(.ports).union(.pools).union(.listeners) }
+  fileprivate static var serving: Checks { paths.union(.ports).union(.pools).union(.listeners).union(.steering) }
   /// These faults fail only some names or routes.
   fileprivate static var content: Checks { files.union(.certificates) }
 }

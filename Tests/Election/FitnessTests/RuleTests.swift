@@ -5,7 +5,7 @@ import Primitives
 import Testing
 
 private func member(bad: Checks, unknown: Checks = []) -> Grades {
-  var grades = Grades(bad: bad, good: Checks(rawValue: 0x7ffff).subtracting(bad.union(unknown)))
+  var grades = Grades(bad: bad, good: Checks(rawValue: 0x7f_ffff).subtracting(bad.union(unknown)))
   grades.isAvailable = true
   return grades
 }
@@ -22,6 +22,9 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
   @Test func `lets the first class decide`() {
     #expect(member(bad: .link).beats(member(bad: .requirement(1))))
     #expect(member(bad: .files).beats(member(bad: .pools)))
+    #expect(member(bad: .link).beats(member(bad: .uplink)))
+    #expect(!member(bad: .bgp).beats(member(bad: [.bgp, .files])))
+    #expect(member(bad: [.bgp, .requirement(1)]).beats(member(bad: [.bgp, .sessions])))
   }
 
   @Test func `needs a pass of a check that counts`() {
@@ -43,7 +46,7 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
   @Test func `always leaves a member unbeaten`() {
     var random = SeededRandom(seed: 1)
     for _ in 0..<2_000 {
-      let all = (0..<5).map { _ in member(bad: Checks(rawValue: UInt32(random.next() & random.next() & 0x6_0603))) }
+      let all = (0..<5).map { _ in member(bad: Checks(rawValue: UInt32(random.next() & random.next() & 0x7e_0603))) }
       #expect(all.contains { one in !all.contains { $0.beats(one) } })
     }
   }
@@ -89,5 +92,24 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
       #expect(during.remembersFault && during.good == trusted)
       #expect(!after.remembersFault && after.good == .link)
     }
+  }
+}
+
+@Suite struct `A failure` {
+  @Test func `is a member's own while another member passes`() {
+    var faults = OwnFaults(passLifetime: .seconds(3))
+    let seconds = (Int64(0)..<20).filter {
+      faults.follow(failing: ["p", "q"], passingElsewhere: $0 < 8 ? ["p", "r"] : [], now: time($0))
+      return faults.lasting(now: time($0)) == ["p"]
+    }
+    #expect(seconds == [6, 7, 8, 9])
+  }
+
+  @Test func `of the uplink counts in the second round, and only after a pass`() {
+    func grade(_ rounds: Bool...) -> CheckHistory.Grade { rounds.reduce(into: LossHistory()) { $0.record($1) }.grade }
+    #expect(grade(true, false, true, true) == .unknown)
+    #expect(grade(true, false, false) == .bad)
+    #expect(grade(true, false, false, true, true, true) == .good)
+    #expect(grade(false, false, false) == .good)
   }
 }

@@ -74,7 +74,7 @@ def test_a_holder_that_loses_a_default_route_gives_way(routed: Any) -> None:
     cluster = routed("bird")
     holder, standby, _ = cluster.roles()
     holder.host.run("ip", "-6", "route", "del", "default")
-    condition(standby, "bgp_failing", "lost its IPv6 default route")
+    condition(standby, "path_failing", "its default route")
     cluster.announcer(other_than=holder)
     holder.host.run("ip", "-6", "route", "add", "default", "via", holder.host.sessions[1].router)
     wait_for_ok(standby)

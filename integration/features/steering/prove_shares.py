@@ -183,7 +183,7 @@ def test_the_holder_of_an_ordinary_vip_loses_its_share_without_servers(steered: 
     lab.settle()
     agent = lab.cluster[wait_until(lambda: lab.agents[0].holder("plain"), 20, "a holder")]
     agent.host.run("ip", "route", "add", "unreachable", lab.lan["b1"].address)
-    wait_for_reason(agent, "serves no share of VIP web: it reaches no server")
+    wait_for_reason(agent, "serves no share of VIP web: it fails the check `pools`")
     assert members_of(lab.flows(40)) == lab.names - {agent.name}
     wait_until(lambda: agent.holder("plain") in lab.names - {agent.name}, 20, "the move of the ordinary VIP")
     agent.host.run("ip", "route", "del", "unreachable", lab.lan["b1"].address)

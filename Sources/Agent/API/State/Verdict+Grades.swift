@@ -13,7 +13,7 @@ extension Verdict {
     for vip in elector.vips {
       for (member, grades) in elector.grades(for: vip) {
         if grades.remembersFault, grades.bad.isEmpty { remembering[member, default: []].append(vip.name) }
-        guard !grades.bad.isDisjoint(with: .paths) else { continue }
+        guard !grades.bad.isDisjoint(with: grades.isBeaten ? [.paths, .uplink] : .paths) else { continue }
         failing[member, default: ([], [])].checks.formUnion(grades.bad)
         failing[member]?.vips.append(vip.name)
       }

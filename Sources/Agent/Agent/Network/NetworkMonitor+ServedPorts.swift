@@ -1,4 +1,4 @@
-// Feeds `ServedPorts` with the SYNs that pass this holder's firewall, and with the kernel's list of listening sockets.
+// Feeds `ServedPorts` with the SYNs and datagrams that pass this holder's firewall, and with the kernel's list of listening sockets.
 
 internal import AgentKit
 internal import Control
@@ -32,19 +32,25 @@ extension NetworkMonitor {
   func noteClients(_ view: NodeView, now: Instant) {
     let plan: ClusterPlan = plan
     let held: Set<String> = Set((view.elector?.vips ?? []).filter { $0.role == .holder }.map(\.name))
-    let before: [IPAddress: SYNWatcher] = exchange(&watchers, with: [:])
+    let before: [IPAddress: (tcp: SYNWatcher, udp: SYNWatcher?)] = exchange(&watchers, with: [:])
     let probers: [IPAddress] = plan.cluster.members.flatMap(\.addresses) + otherAddresses.byMember.values.joined()
-    var reached: Set<Endpoint> = []
+    var (byTCP, byUDP): (Set<Endpoint>, Set<Endpoint>) = ([], [])
     for address in plainVIPs.filter({ held.contains($0.name) }).flatMap(\.addresses).prefix(Self.maximumWatchedCount)
       .map(\.address)
     {
-      watchers[address] = before[address] ?? (try? SYNWatcher(at: address))
-      for (source, port) in watchers[address]?.attempts() ?? [] where source != address && !probers.contains(source) {
-        reached.insert(Endpoint(address: address, port: port))
+      func targets(_ watcher: SYNWatcher?) -> [Endpoint] {
+        (watcher?.attempts() ?? []).filter { $0.source != address && !probers.contains($0.source) }
+          .map { Endpoint(address: address, port: $0.port) }
       }
+      watchers[address] = before[address] ?? (try? (SYNWatcher(at: address), nil))
+      if watchers[address]?.udp == nil, servedPorts.listening.contains(ServedPorts.dns) {
+        watchers[address]?.udp = try? SYNWatcher(ofDatagramsAt: address)
+      }
+      byTCP.formUnion(targets(watchers[address]?.tcp))
+      byUDP.formUnion(targets(watchers[address]?.udp).filter { $0.port == ServedPorts.dns })
     }
     let suspected: [UInt16] = networkBook.suspectedProbes.filter { $0.member == plan.node }.map(\.port)
-    servedPorts.note(reached: reached, suspected: Set(suspected), now: now)
+    servedPorts.note(byTCP: byTCP, byUDP: byUDP, suspected: Set(suspected), now: now)
   }
 
   func pollListeningPorts() async {

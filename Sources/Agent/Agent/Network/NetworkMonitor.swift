@@ -12,7 +12,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private var disputeBook = DisputeBook()
   private(set) var networkBook = NetworkBook()
   private var channelWatch = ChannelWatch()
-  private var servingJudge = ServingJudge()
+  private var expectedPorts: ExpectedPorts = ExpectedPorts()
   private var portGrader: PortGrader = PortGrader()
   private var poolGrader: PoolGrader = PoolGrader()
   private var toldFacts: [String: CheckFacts] = [:]
@@ -21,7 +21,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private(set) var otherAddresses = OtherAddresses()
   var listenerProbes: [ListenerProbe] = []
   var servedPorts: ServedPorts = ServedPorts()
-  var watchers: [IPAddress: SYNWatcher] = [:]
+  var watchers: [IPAddress: (tcp: SYNWatcher, udp: SYNWatcher?)] = [:]
   var nextPortsPoll: Instant = Instant(nanoseconds: .min)
   nonisolated let probing = DispatchQueue(label: "probes")
 
@@ -78,15 +78,13 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       cluster.refillPools()
     }
     if let own = serving(view), let pools = view.balancer?.pools, view.elector != nil {
-      var judge = servingJudge
-      judge.movesFreely = (view.elector?.vips ?? []).allSatisfy { $0.role != .holder || servesAll($0) }
+      let isStandby: Bool =
+        !own.holdsVIP || (view.elector?.vips ?? []).allSatisfy { $0.role != .holder || servesAll($0) }
       let others = sights.filter { $0.key != plan.node }.compactMap(\.value.serving)
       let hearsAll = others.count + 1 == plan.cluster.members.count { $0.role == .voter }
-      judge.note(own, pools: pools, others: others, hearsAll: hearsAll) {
-        sharedPools
-      }
-      servingJudge = judge
-      poolGrader.follow(pools, others: others, now: now)
+      expectedPorts.follow(own, others: others, hearsAll: hearsAll)
+      let isAlone: Bool = !members.contains { $0.alive && $0.name != plan.node }
+      poolGrader.follow(pools, others: others, isStandby: isStandby, isAlone: isAlone, now: now)
     }
     noteClients(view, now: now)
     portGrader.follow(view, networkBook, node: plan.node, now: now)
@@ -96,19 +94,17 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private func tellFacts(_ view: NodeView, now: Instant) {
     let (plan, state, interface, own) = (plan, cluster.state, probedInterface, serving(view))
     let held: Set<String> = Set((view.elector?.vips ?? []).filter { $0.holder == plan.node }.map(\.name))
-    let hasSevereGap: Bool = own?.gap != nil && own?.isGapPartial != true
+    let listenersGap: String? = bindsOfVIPs.flatMap(listenersGap(at:))
     let lasting: String? = networkBook.gaps[plan.node]
     var all: [String: CheckFacts] = [:]
     for vip in plan.cluster.vips where vip.needsBalancer && !plan.services.contains(where: { $0.vip == vip.name }) {
       var facts: CheckFacts = CheckFacts()
       if vip.interface == interface { portGrader.grade(vip, plan, networkBook, now: now, into: &facts) }
-      poolGrader.grade(vip, plan, shared: { sharedPools }, now: now, into: &facts)
-      // With `serve: all`, a standby's clients would fail while the gap is given time to pass.
-      let early: String? = vip.servesAll && !held.contains(vip.name) ? servingJudge.initialGap : nil
-      if hasSevereGap, let gap = lasting ?? early { facts.faults[servingJudge.isPoolGap ? .pools : .listeners] = gap }
+      poolGrader.grade(vip, isHeld: held.contains(vip.name), plan, shared: { sharedPools }, now: now, into: &facts)
+      if lasting != nil { facts.faults[.listeners] = listenersGap }
       // A deployment may replace a holder's files for a moment, so that gap has to last first.
       facts.faults[.files] = state.versionGap ?? (held.contains(vip.name) && lasting == nil ? nil : state.filesGap)
-      if !hasSevereGap { facts.good.insert(.listeners) }
+      if listenersGap == nil { facts.good.insert(.listeners) }
       if own?.gap == nil { facts.good.insert(.files) }
       all[vip.name] = facts
     }
@@ -147,12 +143,16 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       vip.role == .holder && !plan.services.contains { $0.vip == vip.name }
     }
     var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
-    let routes = (plan.balancer?.listeners ?? []).filter { $0.bind.contains(where: binds.contains) }.flatMap(\.routes)
-    let unread = routes.compactMap(\.auth?.passwords).first { $0.isRead != true }
-    state.gap = servingJudge.gap ?? unread.map { "it has not loaded the password file \($0.path)" }
+    state.gap = listenersGap(at: binds) ?? poolGrader.gap(shared: { sharedPools }, now: Clock.monotonic)
     let partial = cluster.state.versionGap ?? cluster.state.filesGap
     if state.gap == nil, let partial { (state.gap, state.isGapPartial) = (partial, true) }
     return state
+  }
+
+  private func listenersGap(at binds: [Endpoint]) -> String? {
+    let routes = (plan.balancer?.listeners ?? []).filter { $0.bind.contains(where: binds.contains) }.flatMap(\.routes)
+    let unread = routes.compactMap(\.auth?.passwords).first { $0.isRead != true }
+    return expectedPorts.gap ?? unread.map { "it has not loaded the password file \($0.path)" }
   }
 
   private func noteDisputes(_ now: Instant) {

@@ -2,41 +2,73 @@
 
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Primitives
 
 struct PoolGrader: Sendable {
   /// Reports lag behind the checks.
   private static let shortestDelay: TimeSpan = .seconds(4)
+  /// A check that began while this node was cut off may fail afterwards.
+  private static let checkLag: TimeSpan = .seconds(3)
 
-  private var failedSince: [String: Instant] = [:]
-  /// The pools in which only other members have a server up.
-  private var unreached: Set<String> = []
+  /// All servers are down, by checks or by failed requests.
+  private var down: OwnFaults = OwnFaults()
+  private var failingChecks: OwnFaults = OwnFaults()
+  /// It keeps its value while no other member reports.
+  private var liveElsewhere: Set<String> = []
+  private var live: Set<String> = []
+  private var everLive: Set<String> = []
+  /// The pools that have had a server since this node last found them down as a standby.
+  private var proven: Set<String> = []
+  private var lostWhileAlone: Set<String> = []
+  private var aloneUntil: Instant = Instant(nanoseconds: .min)
 
-  mutating func follow(_ pools: [PoolStatus], others: [ServingState], now: Instant) {
-    unreached = Set(others.flatMap(\.livePools)).subtracting(ServingState.live(among: pools))
-    let before: [String: Instant] = exchange(&failedSince, with: [:])
-    for pool in pools where unreached.contains(pool.name) && !pool.servers.isEmpty {
-      // Failed requests eject servers only on the holder, and would do so on the next holder too.
-      if pool.servers.allSatisfy({ $0.state == .down && $0.passedAt == nil }) {
-        failedSince[pool.name] = before[pool.name] ?? now
-      }
-    }
+  /// A node whose VIPs all have `serve: all` counts as a standby, because their moves cost nothing.
+  mutating func follow(_ pools: [PoolStatus], others: [ServingState], isStandby: Bool, isAlone: Bool, now: Instant) {
+    let reported: Set<String> = Set(others.flatMap(\.livePools))
+    let dead: [PoolStatus] = pools.filter { !$0.servers.isEmpty && $0.servers.allSatisfy { $0.state == .down } }
+    let deadNames: Set<String> = Set(dead.map(\.name))
+    let unchecked: [String] = dead.filter { $0.servers.allSatisfy { $0.passedAt == nil } }.map(\.name)
+    // A pause of the reports starts no fault, and ends none.
+    down.follow(failing: deadNames, passingElsewhere: others.isEmpty ? down.lasting(now: now) : reported, now: now)
+    failingChecks.follow(failing: Set(unchecked), passingElsewhere: reported, now: now)
+    if !others.isEmpty { liveElsewhere = reported }
+    live = Set(ServingState.live(among: pools))
+    everLive = everLive.union(live).intersection(pools.map(\.name))
+    proven = proven.subtracting(isStandby ? deadNames : []).union(live).intersection(everLive)
+    if isAlone { aloneUntil = now + Self.checkLag }
+    lostWhileAlone = (now < aloneUntil ? deadNames : lostWhileAlone.intersection(deadNames)).intersection(liveElsewhere)
   }
 
-  /// - Parameter shared: the pools whose servers are the same machines for every member.
+  /// See `ServingState.gap`. `shared` has the pools whose servers are the same machines for every member.
+  func gap(shared: () -> Set<String>, now: Instant) -> String? {
+    down.lasting(.zero, now: now).subtracting(proven).sorted().first { shared().contains($0) }.map(Self.cause)
+  }
+
   func grade(
-    _ vip: VIPConfiguration, _ plan: ClusterPlan, shared: () -> Set<String>, now: Instant, into facts: inout CheckFacts
+    _ vip: VIPConfiguration, isHeld: Bool, _ plan: ClusterPlan, shared: () -> Set<String>, now: Instant,
+    into facts: inout CheckFacts
   ) {
-    let listeners: [ListenerConfiguration] = unreached.isEmpty ? [] : plan.balancer?.listeners ?? []
-    var lacking: Set<String> = unreached.intersection(listeners.filter { $0.receives(at: vip) }.flatMap(\.pools))
-    if !lacking.isEmpty { lacking.formIntersection(shared()) }
-    if lacking.isEmpty { facts.good.insert(.pools) }
+    var lacking: Set<String> = liveElsewhere.subtracting(live)
+    if !lacking.isEmpty { lacking = lacking.intersection(Self.pools(at: vip, plan)).intersection(shared()) }
+    guard !lacking.isEmpty else { return facts.good.formUnion(.pools) }
+    // Failed requests eject servers only on the holder, and would do so on the next holder too.
+    var faulty: Set<String> = down.lasting(now: now).subtracting(vip.servesAll ? [] : proven)
+    if vip.servesAll {
+      // A member that starts or returns would fail its share of the clients during the delay.
+      faulty.formUnion(lostWhileAlone.union(isHeld ? [] : down.lasting(.zero, now: now).subtracting(everLive)))
+    }
     for pool in plan.balancer?.pools ?? [] where plan.paths == .act && lacking.contains(pool.name) {
       // By then the other members have checked again, and would have found a fault of the servers too.
       let delay: TimeSpan = max(Self.shortestDelay, pool.check.every * 2 + pool.check.timeout)
-      if now - (failedSince[pool.name] ?? now) >= delay { facts.faults[.pools] = Self.cause(pool.name) }
+      if failingChecks.lasting(delay, now: now).contains(pool.name) { faulty.insert(pool.name) }
     }
+    facts.faults[.pools] = faulty.intersection(lacking).min().map(Self.cause)
   }
 
-  static func cause(_ pool: String) -> String { "it cannot reach any server of pool \(pool)" }
+  private static func pools(at vip: VIPConfiguration, _ plan: ClusterPlan) -> [String] {
+    (plan.balancer?.listeners ?? []).filter { $0.receives(at: vip) }.flatMap(\.pools)
+  }
+
+  private static func cause(_ pool: String) -> String { "it cannot reach any server of pool \(pool)" }
 }

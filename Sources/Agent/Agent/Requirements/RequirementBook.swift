@@ -100,7 +100,8 @@ package struct RequirementBook: Sendable {
   /// The results of checks that the elector has to be told.
   mutating func changedChecks() -> [VIPChecks] {
     vips.compactMap { vip in
-      var results: CheckResults = CheckResults(bad: implied(of: vip).isEmpty ? [] : .readiness, good: .requirements)
+      let unmet: [Checks] = implied(of: vip).map { $0.requirement == "bgp" ? .bgp : .readiness }
+      var results: CheckResults = CheckResults(bad: Checks(unmet), good: .requirements)
       for (index, requirement) in vip.requires.enumerated() where answers[requirement.kind]?.met != true {
         results.bad.formUnion(answers[requirement.kind] == nil ? .readiness : .requirement(index))
       }

@@ -53,7 +53,7 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var rivals: [String: [NodeName]]?
   /// Nil from versions that do not know the command `tellActivity`.
   package var network: NetworkSights?
-  /// By member: the paths on which its heartbeats are missing, although another member's arrive.
+  /// By member: the paths on which its heartbeats are missing, although another member's arrive. Only release 0.2.0 reads this.
   package var lostPaths: [NodeName: [Int]]?
   /// By VIP: the addresses of this node's configuration, where another member has others, of `maximumVIPCount` at most.
   package var vipAddresses: [String: [String]]?

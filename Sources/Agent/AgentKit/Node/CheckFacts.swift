@@ -3,7 +3,7 @@
 package import Primitives
 
 package struct CheckFacts: Equatable, Sendable {
-  package enum Source: CaseIterable, Sendable { case paths, serving, certificates }
+  package enum Source: CaseIterable, Sendable { case paths, uplink, serving, certificates, steering, bgp, direct }
 
   /// The cause of each bad check. A fault overrules a pass.
   package var faults: [Checks: String] = [:]
@@ -13,4 +13,7 @@ package struct CheckFacts: Equatable, Sendable {
   package var isLinkSilent: Bool = false
 
   package init() {}
+
+  /// One check, which is good without a fault.
+  package init(_ check: Checks, fault: String?) { (good, faults[check]) = (check, fault) }
 }

@@ -21,7 +21,8 @@ package protocol ChildControls: NodeControls {
   var namesWaitSince: Instant? { get }
 
   /// By VIP: the reason why this node cannot bring the VIP's traffic to itself.
-  /// `kind` is the implied requirement: `cloud`, `bgp`, `steering` or `direct`.
+  /// `kind` is the implied requirement: `cloud`, `bgp`, `direct` or `start`. A fault that counts only beside a better member is a
+  /// fact instead; see `setFacts`.
   func setReachProblems(_ problems: [String: String], of kind: String)
   /// See `BalancerCommand.endKeepAlive`. Each feature has its own list. A new balancer learns of them with the next call.
   func endKeepAlive(at addresses: [IPAddress], for feature: String)

@@ -5,10 +5,11 @@ package import Primitives
 extension Checks {
   /// The names in the API.
   package static let named: [(check: Checks, name: String)] = [
-    (.requirements, "requirements"), (.link, "link"), (.route(.v4), "route"), (.gateway(.v4), "gateway"),
-    (.route(.v6), "route6"), (.gateway(.v6), "gateway6"), (.ports, "ports"), (.pools, "pools"),
-    (.listeners, "listeners"),
-    (.files, "files"), (.certificates, "certificates"),
+    (.sessions, "sessions"), (.requirements, "requirements"), (.uplink, "uplink"), (.link, "link"),
+    (.route(.v4), "route"),
+    (.gateway(.v4), "gateway"), (.route(.v6), "route6"), (.gateway(.v6), "gateway6"), (.ports, "ports"),
+    (.pools, "pools"), (.listeners, "listeners"), (.files, "files"), (.certificates, "certificates"),
+    (.steering, "steering"),
   ]
 
   /// The first cause among these bad checks, as a predicate of the member. Nil if no path check is among them.
@@ -24,6 +25,6 @@ extension Checks {
         return ("gets no response from its IPv\(family.rawValue) gateway", "check the router and the switch")
       }
     }
-    return nil
+    return contains(.uplink) ? ("has lost its link or its default route", "afloat vips on that node shows which") : nil
   }
 }

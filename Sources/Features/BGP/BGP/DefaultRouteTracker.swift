@@ -18,11 +18,4 @@ package struct DefaultRouteTracker: Sendable {
     for family in families { missingSince[family] = nil }
     (present, lost) = (families, Set(missingSince.filter { now - $0.value >= Self.patience }.keys))
   }
-
-  /// `elsewhere`: the families in which another member has a default route.
-  package func obstacle(to addresses: [IPAddress], elsewhere: [IPAddress.Family]) -> String? {
-    addresses.map(\.family).first { lost.contains($0) && elsewhere.contains($0) }.map {
-      "it has lost its IPv\($0.rawValue) default route, unlike other members"
-    }
-  }
 }

@@ -18,6 +18,8 @@ actor BGPController: AgentPart, ClusterReading {
   private static let reportInterval = TimeSpan.milliseconds(500)
   private static let stopTimeout = TimeSpan.seconds(1)
   private static let routerLag = TimeSpan.seconds(2)
+  /// The sessions of a restarted router return within this time.
+  private static let sessionDelay: TimeSpan = .seconds(3)
 
   nonisolated let cluster: Cluster
   private let context: FeatureContext
@@ -39,7 +41,9 @@ actor BGPController: AgentPart, ClusterReading {
   private var probedAt: Instant? = Instant(nanoseconds: 0)
   private var probes = ProbeTracker()
   private var rejoin = RejoinTracker()
-  private var yielding = YieldTracker()
+  private var toldFacts: [String: CheckFacts] = [:]
+  /// By VIP.
+  private var sessionlessSince: [String: Instant] = [:]
   private var defaultRoutes = DefaultRouteTracker()
   private var isAlone = false
   /// The other voters were already silent while this node's sessions worked, so their silence says nothing about its daemon.
@@ -87,7 +91,7 @@ actor BGPController: AgentPart, ClusterReading {
     guard next != nil || own != nil else { return }
     if next?.section != own?.section {
       tracker = next.map { AnnouncementTracker(daemon: $0.dialect.name) }
-      (rejoin, yielding) = (RejoinTracker(), YieldTracker())
+      rejoin = RejoinTracker()
     }
     tracker?.retry()
     if let first { tracker?.take(first.result, startedAt: first.startedAt) }
@@ -95,12 +99,13 @@ actor BGPController: AgentPart, ClusterReading {
     configureFuse()
     guard next == nil else { return advance() }
     (told, drainBlockers) = (nil, [:])
+    gradeSessions()
     tell(problems: [:])
     Task { await tellGate() }
   }
 
   private func configureFuse() {
-    let withholdsRoutes = isStopping || rejoin.withholdsRoutes || yielding.withholdsRoutes
+    let withholdsRoutes = isStopping || rejoin.withholdsRoutes
     fuse.configure(detectionTime: withholdsRoutes ? nil : own?.detectionTime)
   }
 
@@ -127,7 +132,6 @@ actor BGPController: AgentPart, ClusterReading {
     heard = heard.filter { now - $0.value.at <= DrainProgress.freshFor && !dead.contains($0.key) }
     guard let own else { return }
     followRejoin(own, view, now: now)
-    followYield(own, view, now: now)
     let vips = own.vips.reduce(into: [:]) { $0[$1.name] = observe($1, view) }
     tracker?.follow(vips, now: now)
     for vip in own.vips where !vip.servesAll { followHandover(of: vip.name, vips[vip.name], view, now: now) }
@@ -144,6 +148,7 @@ actor BGPController: AgentPart, ClusterReading {
     report.defaultRoutes = defaultRoutes.present
     let judged = own.vips.map(\.name).filter { !tracker.keepsStaleRoute($0) }
     tell(problems: judged.reduce(into: [:]) { $0[$1] = report.problem(of: $1) })
+    gradeSessions()
     guard tracker.hasPolled, report != told || now >= reportAt else { return }
     recordChanges(to: report)
     (told, reportAt) = (report, now + Self.reportInterval)
@@ -181,17 +186,24 @@ actor BGPController: AgentPart, ClusterReading {
     if rejoin.withholdsRoutes != didWithhold { configureFuse() }
   }
 
-  private func followYield(_ own: BGPPlan, _ view: NodeView, now: Instant) {
-    guard let tracker, let elector = view.elector else { return }
-    let vips = own.vips.filter { !own.serviceVIPs.contains($0.name) }
-    let families = Set(own.vips.flatMap(\.addresses).map(\.address.family))
-    let lacksSessions = tracker.establishedFamilies?.union(tracker.restartingFamilies).isDisjoint(with: families)
-    let others = elector.members.filter { !$0.draining }.flatMap { heard[$0.name]?.report.sessions ?? [] }
-    let isOutdone = lacksSessions == true && others.contains { families.contains(where: $0.carries) }
-    let held = Set(elector.vips.filter { $0.role == .holder }.map(\.name))
-    let didWithhold = yielding.withholdsRoutes
-    yielding.follow(isOutdone: isOutdone, holdsVIP: vips.contains { held.contains($0.name) }, now: now)
-    if yielding.withholdsRoutes != didWithhold { configureFuse() }
+  private func gradeSessions() {
+    var facts: [String: CheckFacts] = [:]
+    let (before, now): ([String: Instant], Instant) = (exchange(&sessionlessSince, with: [:]), Clock.monotonic)
+    if let own, let tracker, let established: Set<IPAddress.Family> = tracker.establishedFamilies {
+      for vip in own.vips where !own.serviceVIPs.contains(vip.name) {
+        let families: [IPAddress.Family] = vip.addresses.map(\.address.family)
+        if !established.isDisjoint(with: families) {
+          facts[vip.name] = CheckFacts(.sessions, fault: nil)
+        } else if tracker.restartingFamilies.isDisjoint(with: families) {
+          let since: Instant = before[vip.name] ?? now
+          sessionlessSince[vip.name] = since
+          if now - since >= Self.sessionDelay {
+            facts[vip.name] = CheckFacts(.sessions, fault: "it has no BGP session")
+          }
+        }
+      }
+    }
+    if exchange(&toldFacts, with: facts) != facts { context.controls.setFacts(facts, from: .bgp) }
   }
 
   private func followHandover(of vip: String, _ seen: AnnouncementTracker.VIP?, _ view: NodeView, now: Instant) {
@@ -217,10 +229,6 @@ actor BGPController: AgentPart, ClusterReading {
     let isNeeded = !seen.isAnnouncedElsewhere && heard.values.contains { $0.report.exports[vip.name] == .missing }
     if seen.obstacle == nil, isWaiting && !isNeeded || rejoin.withholdsRoutes {
       seen.obstacle = "it has not reached all voters and pools since a session was down"
-    }
-    if seen.obstacle == nil, own?.serviceVIPs.contains(vip.name) != true {
-      let elsewhere = heard.values.flatMap { $0.report.defaultRoutes ?? [] }
-      seen.obstacle = defaultRoutes.obstacle(to: seen.addresses, elsewhere: elsewhere)
     }
     return seen
   }

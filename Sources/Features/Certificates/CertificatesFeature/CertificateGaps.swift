@@ -4,6 +4,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Primitives
 
 struct CertificateGaps: Sendable {
@@ -53,11 +54,10 @@ struct CertificateGaps: Sendable {
       let names: [String] = missing.filter(offered.contains).map(\.name)
       var facts: CheckFacts = CheckFacts()
       if missing.isEmpty || !own.offered.isEmpty { facts.good = .certificates }
-      // One bit cannot say how many are missing, so the member that lacks the fewest passes.
       let counts: [Int] = peers.values.map {
         $0.report.missing.count { offered.contains($0) && bound.contains($0.listener) }
       }
-      if names.count > counts.min() ?? 0 {
+      if OwnFaults.isFault(lacking: names.count, others: counts) {
         facts.faults[.certificates] = "this node lacks the certificate of \(names.shortList)"
       }
       all[vip.name] = facts

@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Direct
+internal import Fitness
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -29,7 +30,9 @@ struct DirectWorker: ClusterReading {
   private var handshakes = HandshakeWatch()
   private var observer = DirectObserver()
   private var counter = FlowCounter()
-  private var outages = OutageWatch()
+  /// The other voters report once a second.
+  private var outages: OwnFaults = OwnFaults(passLifetime: .seconds(3))
+  private var toldFacts: [String: CheckFacts] = [:]
   private var isolation = IsolationWatch()
   private var packetAt: Instant?
   private var voterAddresses = VoterAddresses()
@@ -102,9 +105,10 @@ struct DirectWorker: ClusterReading {
       peers: listeners.isEmpty ? [] : otherVoters,
       dead: dead, now: now)
     let empty = Set(layout.tables.filter { $0.value.weights.isEmpty }.keys.map(\.pool))
-    let lost = outages.advance(empty: empty, servedElsewhere: inbox.servedPools, now: now)
+    outages.follow(failing: empty, passingElsewhere: inbox.servedPools, now: now)
     watchIsolation(view, dead: dead, now: now)
-    judge(listeners.isEmpty ? [] : vips.map(\.name), failure: failure, lostPools: lost, view, now: now)
+    judge(listeners.isEmpty ? [] : vips.map(\.name), failure: failure, view, now: now)
+    tellLostPools(outages.lasting(now: now))
     guard !listeners.isEmpty else {
       if isWatched { pulse([]) }
       return nil
@@ -333,9 +337,7 @@ struct DirectWorker: ClusterReading {
     if isolation.awaitsClients { scanSoon() }
   }
 
-  private mutating func judge(
-    _ vips: [String], failure: String?, lostPools: Set<String>, _ view: NodeView, now: Instant
-  ) {
+  private mutating func judge(_ vips: [String], failure: String?, _ view: NodeView, now: Instant) {
     let waiting: String? =
       switch warmUp.phase {
       case .tables: "waiting for the first health checks"
@@ -349,17 +351,23 @@ struct DirectWorker: ClusterReading {
       failingSince[vip] = since
       if now - since >= Self.gracePeriod { status.failures[vip] = failure ?? "the kernel gate does not guard the VIP" }
     }
-    for listener in listeners where lostPools.contains(listener.pool) {
-      let bound = Set(listener.bind.map(\.endpoint.address))
-      for vip in self.vips
-      where status.failures[vip.name] == nil && !bound.isDisjoint(with: vip.addresses.map(\.address)) {
-        status.failures[vip.name] = "it reaches no server of pool \(listener.pool), but another voter does"
-      }
-    }
     var problems: [String: String] = vips.reduce(into: [:]) { $0[$1] = status.failures[$1] ?? waiting }
     for vip in isolation.vips where problems[vip] == nil {
       problems[vip] = "it lost contact with the other voters, and may lack their flows"
     }
     if exchange(&toldProblems, with: problems) != problems { children.setReachProblems(problems, of: "direct") }
+  }
+
+  private mutating func tellLostPools(_ pools: Set<String>) {
+    var facts: [String: CheckFacts] = [:]
+    for listener in listeners where pools.contains(listener.pool) {
+      let bound: Set<IPAddress> = Set(listener.bind.map(\.endpoint.address))
+      let cause: String = "it reaches no server of pool \(listener.pool), but another voter does"
+      for vip in vips where !bound.isDisjoint(with: vip.addresses.map(\.address)) {
+        facts[vip.name] = CheckFacts(.pools, fault: cause)
+        status.failures[vip.name] = status.failures[vip.name] ?? cause
+      }
+    }
+    if exchange(&toldFacts, with: facts) != facts { children.setFacts(facts, from: .direct) }
   }
 }

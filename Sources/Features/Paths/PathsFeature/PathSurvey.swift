@@ -96,7 +96,7 @@ struct PathSurvey {
     -> Bool
   {
     let isProxied: Bool = plan.balancer?.listeners.contains { $0.receives(at: vip) } ?? false
-    return vip.bgp == nil && (isProxied || vip.steering?.hasDirectListeners != true)
+    return vip.bgp == nil && (isProxied || vip.isOnEveryVoter || vip.steering?.hasDirectListeners != true)
       && (!vip.usesARP || link.contains(address))
   }
 }

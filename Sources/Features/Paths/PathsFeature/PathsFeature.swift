@@ -2,8 +2,11 @@
 
 internal import APIModel
 package import AgentKit
+internal import Control
 internal import Dispatch
 internal import Kernel
+internal import Paths
+internal import Primitives
 internal import ServiceLifecycle
 internal import Synchronization
 
@@ -17,6 +20,7 @@ package enum PathsFeature: Feature {
 private final class PathController: AgentPart, ClusterReading {
   let cluster: Cluster
   private let grader: Mutex<PathGrader> = Mutex(PathGrader())
+  private let uplinks: Mutex<UplinkGrader> = Mutex(UplinkGrader())
   private let failure: Mutex<String?> = Mutex(nil)
 
   init(_ cluster: Cluster) { self.cluster = cluster }
@@ -31,11 +35,18 @@ private final class PathController: AgentPart, ClusterReading {
   }
 
   private func playRound() {
+    if let facts = uplinks.withLock({ $0.round(plan, controls.view) }) { controls.setFacts(facts, from: .uplink) }
     let result: Result<[String: CheckFacts], any Error> = Result {
       try grader.withLock { try $0.round(plan, controls.view, otherAddresses: cluster.state.otherAddresses) }
     }
     controls.setFacts((try? result.get()) ?? [:], from: .paths)
     failure.withLock { if case .failure(let error) = result { $0 = "\(error)" } else { $0 = nil } }
+  }
+
+  func step(_ step: inout ClusterStep) {
+    guard plan.cluster.interfaces.count > 1 else { return }
+    let lost: [NodeName: [Int]] = HeartbeatNetworks(of: controls.view).lost
+    step.report.lostPaths = lost.isEmpty ? nil : lost
   }
 
   func contribute(to sources: inout APISources) {

@@ -4,7 +4,9 @@ package import Primitives
 
 /// If only some members may give up their shares, the lower values go first. Reports carry these values.
 package enum ShareFault: UInt8, CaseIterable, Sendable {
-  case deadPool, packetLoss, brokenLink
+  /// Only release 0.2.0 reports this one.
+  case deadPool
+  case packetLoss, brokenLink
   /// The other end of the link has given up its share, and still has connections.
   case otherEndOfLink
   case failingHandshakes
@@ -12,8 +14,7 @@ package enum ShareFault: UInt8, CaseIterable, Sendable {
   /// Counters and the members' reports lag behind each other.
   fileprivate var delay: TimeSpan {
     switch self {
-    case .deadPool: .seconds(6)
-    case .packetLoss: .zero
+    case .deadPool, .packetLoss: .zero
     case .brokenLink, .otherEndOfLink: .milliseconds(500)
     case .failingHandshakes: .milliseconds(2_500)
     }

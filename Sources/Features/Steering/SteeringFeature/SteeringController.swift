@@ -40,9 +40,6 @@ actor SteeringController: AgentPart, ClusterReading {
   /// By VIP.
   private var faultTimers: [String: ShareFaultTimer] = [:]
   private var faults: [String: ShareFault] = [:]
-  private var returnGuards: [String: ReturnGuard] = [:]
-  /// The VIPs whose share waits for a pool.
-  private var awaitingVIPs: Set<String> = []
   private var judgedDigest: UInt64?
   private var isolatedSince: Instant?
   /// The VIPs that this member hands over because it is isolated. Nil until that is decided.
@@ -51,7 +48,7 @@ actor SteeringController: AgentPart, ClusterReading {
   /// By VIP: the members that should serve a share, and do not.
   private var idleSince: [String: [NodeName: Instant]] = [:]
   private var reportAt = Instant(nanoseconds: 0)
-  private var toldProblems: [String: String] = [:]
+  private var toldFacts: [String: CheckFacts] = [:]
   private var endsKeepAlive = false
   private var isActive = false
   private var isStopping = false
@@ -143,7 +140,6 @@ actor SteeringController: AgentPart, ClusterReading {
     survey = SteeringSurvey(reports: heard.mapValues(\.report), holders: holders)
     followTunnel(now: now)
     followFaults(view, holders: holders, now: now)
-    followReturns(view, own, now: now)
     let vips = plan.cluster.vips.filter { $0.isOnEveryVoter && plan.cluster.isVoter }
     followDepartures(from: vips, own, now: now)
     followIdleMembers(view, holders: holders, now: now)
@@ -152,7 +148,7 @@ actor SteeringController: AgentPart, ClusterReading {
       return old?.targets != new?.targets || old?.steers != new?.steers || old?.fault != new?.fault
     }
     let standbyVIPs = vips.filter { holders[$0.name] != plan.node }
-    tellProblems(view, standbyOf: standbyVIPs)
+    tellFacts(of: vips, holders: holders)
     guard hasNews || before?.unreachable != own?.unreachable || now >= reportAt || !isActive else { return }
     reportAt = now + Self.reportInterval
     if let own { peers.send(Message.steeringReport(own), to: nil) }
@@ -200,35 +196,12 @@ actor SteeringController: AgentPart, ClusterReading {
     guard exchange(&judgedDigest, with: plan.cluster.digest) == plan.cluster.digest, plan.cluster.isVoter,
       intents.drain(of: node) == nil
     else { return faultTimers = [:] }
-    let serving = freshReports.compactMapValues(\.network?.serving)
     for vip in vips {
       var seen = Set([survey.linkFault(of: node, for: vip.name)].compactMap(\.self))
       if losses.isToBlame(node) { seen.insert(.packetLoss) }
       if survey.failsHandshakes(node, at: vip.name) { seen.insert(.failingHandshakes) }
-      for pool in serving[node]?.deadPools ?? [] where serving.values.contains(where: { $0.livePools.contains(pool) }) {
-        let listeners = plan.balancer?.listeners ?? []
-        if listeners.contains(where: { $0.receives(at: vip) && $0.pools.contains(pool) }) { seen.insert(.deadPool) }
-      }
       faults[vip.name] = faultTimers[vip.name, default: .init()].follow(
         seen, isHolder: holders[vip.name] == node, hasShare: survey.ready(for: vip.name).contains(node), now: now)
-    }
-  }
-
-  private func followReturns(_ view: NodeView, _ own: SteeringReport?, now: Instant) {
-    let (plan, before) = (plan, exchange(&returnGuards, with: [:]))
-    var others = freshReports.compactMapValues(\.network?.serving)
-    let dead = Set(others.removeValue(forKey: plan.node)?.deadPools ?? [])
-    // Two members that lack different pools must not give way to each other.
-    let live =
-      others.isEmpty ? nil : Set(others.values.filter { dead.isSuperset(of: $0.deadPools) }.flatMap(\.livePools))
-    awaitingVIPs = []
-    for vip in plan.cluster.vips where vip.servesAll && vip.usesARP {
-      let pools = dead.isEmpty ? [] : (plan.balancer?.listeners ?? []).filter { $0.receives(at: vip) }.flatMap(\.pools)
-      let targets = own?.targets(of: vip.name) ?? []
-      let waits = returnGuards[vip.name, default: before[vip.name] ?? ReturnGuard()].follow(
-        dead: dead.intersection(pools), live: live, isAbsent: targets.count < 2 || !targets.contains(plan.node),
-        now: now)
-      if waits { awaitingVIPs.insert(vip.name) }
     }
   }
 
@@ -264,31 +237,19 @@ actor SteeringController: AgentPart, ClusterReading {
     }
   }
 
-  private func tellProblems(_ view: NodeView, standbyOf vips: [VIPConfiguration]) {
-    // As the holder, an isolated member would reset the others' connections.
-    let cause = "the other members do not respond on UDP port \(SteeringTunnel.port)"
-    var problems: [String: String] = survey.isIsolated(plan.node) ? vips.reduce(into: [:]) { $0[$1.name] = cause } : [:]
-    for vip in abandonedVIPs ?? [] { problems[vip] = cause }
-    for vip in plan.cluster.vips where vip.servesAll && problems[vip.name] == nil {
-      problems[vip.name] = survey.routeProblem(of: plan.node, for: vip.name)
-      guard problems[vip.name] == nil else { continue }
-      // A member that cannot serve stays eligible while there is no better one.
-      let unable = cluster.state.networkFaults.closedPorts
-      let election = view.elector?.vips.first { $0.name == vip.name }
-      let eligible = (election?.eligible ?? []).filter { unable[$0] == nil }
-      if awaitingVIPs.contains(vip.name) {
-        // A lone holder keeps its VIP, and is ineligible from the first heartbeat after its return.
-        let holdsAlone = election?.role == .holder && !members.contains { $0.alive && $0.name != plan.node }
-        // A member beyond the holder's tunnel may be the one that is cut off.
-        let beyond = election?.role == .holder ? view.elector?.steering?.unreachable ?? [] : []
-        if holdsAlone || eligible.contains(where: { $0 != plan.node && !beyond.contains($0) }) {
-          problems[vip.name] = holdsAlone ? "it hears no member, and has lost a pool" : ShareFault.deadPool.cause
-        }
+  private func tellFacts(of vips: [VIPConfiguration], holders: [String: NodeName]) {
+    let node: NodeName = plan.node
+    var facts: [String: CheckFacts] = [:]
+    for vip in vips.map(\.name) {
+      let fault: ShareFault? = survey.fault(of: node, for: vip)
+      // As the holder, an isolated member would reset the others' connections.
+      if survey.isIsolated(node) && holders[vip] != node || abandonedVIPs?.contains(vip) == true {
+        facts[vip] = CheckFacts(.steering, fault: "the other members do not respond on UDP port \(SteeringTunnel.port)")
+      } else if fault == nil || survey.countsFault(of: node, for: vip) {
+        facts[vip] = CheckFacts(.steering, fault: fault?.cause)
       }
-      guard let fault = survey.fault(of: plan.node, for: vip.name) else { continue }
-      if survey.givesUpShare(plan.node, of: vip.name, eligible: eligible) { problems[vip.name] = fault.cause }
     }
-    if exchange(&toldProblems, with: problems) != problems { children.setReachProblems(problems, of: "steering") }
+    if exchange(&toldFacts, with: facts) != facts { children.setFacts(facts, from: .steering) }
   }
 
   // MARK: Status
@@ -312,15 +273,18 @@ actor SteeringController: AgentPart, ClusterReading {
       sources.conditions += plan.voterNames.compactMap { faultCondition(of: $0, for: vip) }
       for node in (idleSince[vip] ?? [:]).filter({ now - $0.value >= Self.readyTimeout }).keys.sorted()
       where survey.fault(of: node, for: vip) == nil {
-        let differs = sources.view.elector?.vips.first { $0.name == vip }?.otherAddresses.isEmpty == false
-        let cause = survey.routeProblem(of: node, for: vip)
+        let status: VIPStatus? = sources.view.elector?.vips.first { $0.name == vip }
+        let differs: Bool = status?.otherAddresses.isEmpty == false
+        let bad: Checks? = status.flatMap { sources.view.elector?.grades(for: $0) }?.first { $0.member == node }?.grades
+          .bad
+        let check: String? = Checks.named.first { bad?.contains($0.check) == true }?.name
         let remedy = differs ? "give all members the same configuration" : "run afloat vips on that node for the cause"
         sources.conditions.append(
           Condition(
             .degraded, .steeringNoShare, .vip(vip),
-            "\(node) serves no share of VIP \(vip)" + (cause.map { ": \($0)" } ?? ", although it is not drained"),
-            remedy: cause == nil ? remedy : "add the route",
-            nodes: [node.text]))
+            "\(node) serves no share of VIP \(vip)"
+              + (check.map { ": it fails the check `\($0)`" } ?? ", although it is not drained"),
+            remedy: remedy, nodes: [node.text]))
       }
     }
   }

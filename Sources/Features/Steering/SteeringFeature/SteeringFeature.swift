@@ -5,7 +5,7 @@ package import AgentKit
 package enum SteeringFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
     { context in
-      context.cluster.map { [SteeringController($0, context.controls), LinkController($0, context.controls)] } ?? []
+      context.cluster.map { [SteeringController($0, context.controls)] } ?? []
     }
   }
 }

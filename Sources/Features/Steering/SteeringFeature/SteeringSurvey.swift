@@ -1,6 +1,7 @@
 // Derives shares and conditions from the members' reports, so that every node shows the same ones.
 
 package import APIModel
+internal import Fitness
 internal import Kernel
 package import Primitives
 
@@ -59,16 +60,6 @@ package struct SteeringSurvey {
 
   // MARK: The way back to clients
 
-  /// Clients may all be local, so a route is needed only if the holder or half of the members have one.
-  package func routeProblem(of node: NodeName, for vip: String) -> String? {
-    let all = reports.compactMapValues { $0.vips[vip] }
-    let missing = all[node]?.unrouted?.first { family in
-      let routed = all.filter { $0.value.unrouted?.contains(family) != true }.keys
-      return routed.count * 2 >= all.count || routed.contains { $0 == holders[vip] }
-    }
-    return missing.map { "it has no IPv\($0.rawValue) default route, unlike other members" }
-  }
-
   /// A flood of SYNs hits all members, so one of them must do well. The holder also counts SYNs for other ports.
   package func failsHandshakes(_ node: NodeName, at vip: String) -> Bool {
     let all = reports.compactMapValues { $0.vips[vip] }
@@ -95,17 +86,11 @@ package struct SteeringSurvey {
     reports[node]?.vips[vip]?.fault.flatMap(ShareFault.init)
   }
 
-  /// Enough of the `eligible` members must remain. Strangers can make handshakes fail, so those remove only a minority of standbys.
-  package func givesUpShare(_ node: NodeName, of vip: String, eligible: [NodeName]) -> Bool {
-    guard let own = fault(of: node, for: vip) else { return false }
-    let faults = reports.compactMapValues { $0.vips[vip]?.fault }
-    let healthyCount = ready(for: vip).intersection(eligible).count { faults[$0] == nil }
-    let place = faults.count { ($0.value, $0.key) <= (own.rawValue, node) }
-    switch own {
-    case .deadPool: return healthyCount > 0
-    case .packetLoss, .brokenLink, .otherEndOfLink: return place <= healthyCount
-    case .failingHandshakes: return place < healthyCount && node != holders[vip]
-    }
+  /// Strangers can make handshakes fail, so those count only on a minority of standbys.
+  package func countsFault(of node: NodeName, for vip: String) -> Bool {
+    let limit: ShareLimit = fault(of: node, for: vip) == .failingHandshakes ? .minority : .half
+    return (limit == .half || node != holders[vip])
+      && limit.admits(node, faults: reports.compactMapValues { $0.vips[vip]?.fault }, serving: ready(for: vip))
   }
 
   // MARK: The tunnel

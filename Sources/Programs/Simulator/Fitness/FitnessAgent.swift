@@ -13,6 +13,8 @@ package enum FitnessFault: String, CaseIterable, Sendable {
 
 struct FitnessAgent {
   static let probed: [Checks] = [.link, .route(.v4), .gateway(.v4), .ports, .pools]
+  /// Their sources apply no history.
+  private static let immediate: Checks = [.requirements, .sessions, .steering, .uplink]
   static let ticksPerRound: Int = 40
 
   /// An agent of an earlier release sends no results.
@@ -32,8 +34,10 @@ struct FitnessAgent {
 
   /// `passing` are faults that show only in this round.
   mutating func round(passing: Checks, isDeaf: Bool, planted: FitnessFault?) -> CheckResults {
-    var results: CheckResults = CheckResults(bad: faults.intersection(.requirements), good: .requirements)
-    if planted == .oneBitForRequirements, !results.bad.isEmpty { results.bad = .requirement(0) }
+    var results: CheckResults = CheckResults(bad: faults.intersection(Self.immediate), good: Self.immediate)
+    if planted == .oneBitForRequirements, results.bad.contains(.requirement(1)) {
+      results.bad = results.bad.subtracting(.requirement(1)).union(.requirement(0))
+    }
     for (index, check) in Self.probed.enumerated() {
       let hasPassed: Bool = !faults.union(passing).contains(check)
       histories[index].record(isDeaf ? nil : hasPassed, isGoodElsewhere: false)

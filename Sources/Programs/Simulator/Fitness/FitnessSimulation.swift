@@ -42,10 +42,12 @@ package struct FitnessSimulation: ~Copyable {
   private mutating func pick() -> Int { Int(random.below(UInt64(cluster.count))) }
 
   private mutating func episode(_ check: Checks, isLast: Bool) {
-    switch random.below(isLast ? 5 : 4) {
+    switch random.below(isLast ? 7 : 4) {
     case 0: strikeAll(check)
     case 1: cutOff()
     case 4: followVIP()
+    case 5 where !isMixed: loseSessions()
+    case 6: strikeSome([check, .steering, .uplink])
     default: strikeSome([check, isLast ? .pools : .requirement(1)])
     }
     repair()
@@ -73,6 +75,14 @@ package struct FitnessSimulation: ~Copyable {
     for host in agents.indices { agents[host].faults = [] }
     pass(seconds: 12)
     expect(hasFailback || cluster.gainCount == before, "SHARED: a fault of all members has moved the VIP")
+  }
+
+  /// No member is eligible, and those with a BGP session fail a requirement that the others meet.
+  private mutating func loseSessions() {
+    let connected: [Int] = [pick(), pick()]
+    cluster.note("only \(connected.map { "n\($0 + 1)" }) have sessions")
+    for host in agents.indices { agents[host].faults = [.bgp, connected.contains(host) ? .requirement(1) : .sessions] }
+    expectService(by: connected, after: 5)
   }
 
   private mutating func followVIP() {

@@ -83,14 +83,6 @@ struct TableTests {
     #expect(scene.table?.weights == [id(2): 100])
   }
 
-  @Test func anOutageIsLocalWhileAnotherVoterServesThePool() {
-    var watch = OutageWatch()
-    let seconds = (0..<20).filter {
-      watch.advance(empty: ["p", "q"], servedElsewhere: $0 < 8 ? ["p", "r"] : [], now: at(Double($0))) == ["p"]
-    }
-    #expect(seconds == [6, 7, 8, 9])
-  }
-
   @Test func aListenerKeepsItsPoolUntilTheNextIsChecked() {
     var scene = Scene([server(1, .starting)])
     #expect(!scene.layout.isComplete && scene.layout.bindEntries.count == 4)

@@ -37,15 +37,6 @@ struct SteeringSurveyTests {
     #expect(shares(new: [0, 0, 0], open: [0, 0, 0]) == [0.5, 0.5, 0])
   }
 
-  @Test func `a default route is needed if the holder or half of the members have one`() {
-    func blamed(_ lacking: Int...) -> [Int] {
-      let all = survey { if lacking.contains($0) { $1.vips["web"]?.unrouted = [.v6] } }
-      return nodes.indices.filter { all.routeProblem(of: nodes[$0], for: "web") != nil }
-    }
-    #expect(blamed(0) == [0] && blamed(1, 2) == [1, 2])
-    #expect(blamed(0, 1).isEmpty && blamed(0, 1, 2).isEmpty)
-  }
-
   @Test func `failing handshakes are reported, but not a flood or a scan of the holder`() {
     func blamed(_ completed: UInt32?...) -> [Int] {
       let all = survey {
@@ -60,16 +51,15 @@ struct SteeringSurveyTests {
   }
 
   @Test func `enough members keep their shares`() {
-    func leaving(_ faults: ShareFault?..., eligible: [NodeName] = nodes) -> [Int] {
+    func leaving(_ faults: ShareFault?...) -> [Int] {
       let all = survey { $1.vips["web"]?.fault = faults[$0]?.rawValue }
-      return nodes.indices.filter { all.givesUpShare(nodes[$0], of: "web", eligible: eligible) }
+      return nodes.indices.filter { all.countsFault(of: nodes[$0], for: "web") }
     }
     #expect(leaving(nil, .failingHandshakes, nil) == [1])
     #expect(leaving(nil, .failingHandshakes, .failingHandshakes).isEmpty)
     #expect(leaving(.failingHandshakes, nil, nil).isEmpty)
     #expect(leaving(nil, .otherEndOfLink, .brokenLink) == [2])
-    #expect(leaving(.deadPool, .deadPool, nil) == [0, 1])
-    #expect(leaving(.packetLoss, nil, nil, eligible: []).isEmpty)
+    #expect(leaving(.packetLoss, nil, nil) == [0])
   }
 
   @Test func `a member retries its handshakes after growing pauses`() {

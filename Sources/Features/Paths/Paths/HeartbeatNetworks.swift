@@ -1,0 +1,20 @@
+// With several heartbeat networks, the heartbeats show a dead link sooner than the probes do.
+
+package import Primitives
+
+package struct HeartbeatNetworks: Sendable {
+  private let heard: [NodeName: [Bool?]]
+
+  /// `heard` tells for each other member and network whether its heartbeats arrive there. Nil means unknown.
+  package init(_ heard: [NodeName: [Bool?]]) { self.heard = heard.filter { $0.value.contains(true) } }
+
+  /// Heartbeats of several members arrive, but none on this network. With one other member, either end may be at fault.
+  package func isSilent(_ network: Int) -> Bool { heard.count > 1 && !works(network) }
+
+  /// See `NodeReport.lostPaths`.
+  package var lost: [NodeName: [Int]] {
+    heard.mapValues { all in all.indices.filter { all[$0] == false && works($0) } }.filter { !$0.value.isEmpty }
+  }
+
+  package func works(_ network: Int) -> Bool { heard.values.contains { $0.dropFirst(network).first == true } }
+}

@@ -1,0 +1,59 @@
+// Notices a dead link by the heartbeats, and a lost default route by the kernel's table. It sends nothing, so it ignores
+// `cluster.paths`.
+
+internal import AgentKit
+internal import Control
+internal import Fitness
+internal import Kernel
+internal import Paths
+internal import Primitives
+
+struct UplinkGrader: Sendable {
+  /// By VIP, and by the slower check of the same thing.
+  private var histories: [String: [Checks: LossHistory]] = [:]
+
+  /// The result is by VIP. It is nil while no VIP has this check.
+  mutating func round(_ plan: ClusterPlan, _ view: NodeView) -> [String: CheckFacts]? {
+    let before: [String: [Checks: LossHistory]] = exchange(&histories, with: [:])
+    let networks: HeartbeatNetworks? = plan.cluster.interfaces.count > 1 ? HeartbeatNetworks(of: view) : nil
+    for vip in plan.cluster.vips where plan.cluster.isVoter && !plan.services.contains(where: { $0.vip == vip.name }) {
+      func record(_ check: Checks, _ hasPassed: Bool?, isExpected: Bool = false) {
+        var history: LossHistory = before[vip.name]?[check] ?? LossHistory()
+        if let hasPassed { history.record(hasPassed, isExpected: isExpected) }
+        histories[vip.name, default: [:]][check] = history
+      }
+      if let networks, vip.usesARP, let network: Int = plan.cluster.interfaces.firstIndex(of: vip.interface) {
+        // A dead link stays so until a heartbeat arrives on it, even if its witnesses stop.
+        record(.link, networks.works(network) ? true : networks.isSilent(network) ? false : nil)
+      }
+      for family: IPAddress.Family in [.v4, .v6] where vip.servesAll || vip.bgp != nil {
+        guard let address: IPAddress = vip.addresses.first(where: { $0.address.family == family })?.address else {
+          continue
+        }
+        let isExpected: Bool = Self.passesOfHolder(vip.name, view).contains(.route(family))
+        record(.route(family), !DefaultRoute.isMissing(from: address), isExpected: isExpected)
+      }
+    }
+    return histories.isEmpty && before.isEmpty ? nil : histories.mapValues(Self.facts)
+  }
+
+  private static func passesOfHolder(_ vip: String, _ view: NodeView) -> Checks {
+    guard let status: VIPStatus = view.elector?.vips.first(where: { $0.name == vip }) else { return [] }
+    return view.elector?.grades(for: status).first { $0.member == status.holder }?.grades.good ?? []
+  }
+
+  private static func facts(_ histories: [Checks: LossHistory]) -> CheckFacts {
+    let bad: Checks = Checks(histories.filter { $0.value.grade == .bad }.keys)
+    let cause: String? =
+      bad.contains(.link) ? "no heartbeats arrive on the VIP's interface" : bad.pathFault.map { "it \($0.predicate)" }
+    return cause != nil || histories.values.allSatisfy { $0.grade == .good }
+      ? CheckFacts(.uplink, fault: cause) : CheckFacts()
+  }
+}
+
+extension HeartbeatNetworks {
+  init(of view: NodeView) {
+    let living: [MemberStatus] = (view.elector?.members ?? []).filter { $0.state != .dead }
+    self.init(living.reduce(into: [:]) { $0[$1.name] = $1.paths.map(\.isHeard) })
+  }
+}
