@@ -185,7 +185,7 @@ def test_the_holder_of_an_ordinary_vip_loses_its_share_without_servers(steered: 
     agent.host.run("ip", "route", "add", "unreachable", lab.lan["b1"].address)
     wait_for_reason(agent, "serves no share of VIP web: it fails the check `pools`")
     assert members_of(lab.flows(40)) == lab.names - {agent.name}
-    wait_until(lambda: agent.holder("plain") in lab.names - {agent.name}, 20, "the move of the ordinary VIP")
+    assert agent.holder("plain") == agent.name, "no listener of that VIP uses the pool"
     agent.host.run("ip", "route", "del", "unreachable", lab.lan["b1"].address)
     lab.settle()
 
