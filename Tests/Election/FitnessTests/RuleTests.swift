@@ -113,3 +113,22 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
     #expect(grade(false, false, false) == .good)
   }
 }
+
+@Suite struct `A check that no member passes at first` {
+  private func history(_ runs: (hasPassed: Bool, count: Int)...) -> CheckHistory {
+    var history = CheckHistory()
+    for run in runs { for _ in 0..<run.count { history.record(run.hasPassed, isGoodElsewhere: false) } }
+    return history
+  }
+
+  @Test func `turns good no sooner than on a member that has seen it fail`() {
+    #expect(history((false, 10), (true, 6)).grade == .unknown)
+    #expect(history((false, 10), (true, 7)).grade == .good)
+  }
+
+  @Test func `may fail again if the network has worked without it`() {
+    #expect(history((false, 60), (true, 600), (false, 10)).grade == .unknown)
+    #expect(history((false, 10), (true, 600), (false, 10)).grade == .bad)
+    #expect(history((false, 60), (true, 3_600), (false, 10)).grade == .bad)
+  }
+}

@@ -87,3 +87,38 @@ def test_a_requirement_that_all_fail_raises_an_alert_and_prevents_no_failover(st
     wait_until(lambda: ("member_problem", f"node/{holder.name}") in conditions(other), 40, "the other member's condition", every=0.5)
     wanted = {("degraded", subject, "firing") for subject in ("vip/web/vip_holder_ineligible", f"node/{holder.name}/start_would_fail")}
     wait_until(lambda: wanted <= set(receiver.events()), 60, "the alerts", every=0.5)
+
+
+@pytest.mark.slow
+def test_a_failing_holder_beside_a_drained_standby_is_critical(stage):
+    _, first, second = behind_a_gateway(stage, "act")
+    succeeded(second.afloat("drain"))
+    first.host.run("ip", "route", "del", "default")
+    wait_until(lambda: ask(second, "status")["verdict"] == "CRITICAL", 30, "the verdict", every=0.3)
+    assert "undrain" in second.afloat("status").stdout
+
+
+@pytest.mark.slow
+def test_a_drain_takes_no_service_to_a_member_without_a_route(stage):
+    hooks = "check: /bin/true, promote: /bin/true, demote: /bin/true"
+    cluster = stage.cluster(heartbeat="100ms", cluster={"profile": "vm"},
+                            extra=[f"services: {{job: {{run: {{{hooks}}}, vip: web, prefer: [n1, n2, n3]}}}}"])
+    first, second, third = cluster.agents
+    wait_until(lambda: first.afloat("move", "job", "n1").returncode == 0, 30, "the service on n1", every=1)
+
+    def add_route(agent, lacking):
+        def is_known():
+            bad = {node for node, names in checks(first, "bad").items() if "route" in names}
+            return bad == lacking and "route" in checks(first, "good")[agent.name]
+
+        agent.host.run("ip", "route", "add", "default", "via", cluster.lan.client.address)
+        wait_until(is_known, 30, "the grades", every=0.3)
+
+    add_route(first, {"n2", "n3"})
+    assert "has no IPv4 default route" in refused(first.afloat("drain"))
+    add_route(third, {"n2"})
+    time.sleep(2)
+    terms = [event["kind"] for event in second.query("events")].count("vip_gained")
+    succeeded(first.afloat("drain"))
+    wait_until(lambda: cluster.agreed() is third, 20, "the service on n3")
+    assert [event["kind"] for event in second.query("events")].count("vip_gained") == terms

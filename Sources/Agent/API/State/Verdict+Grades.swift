@@ -10,19 +10,27 @@ extension Verdict {
     guard let elector: ElectorStatus = sources.view.elector else { return }
     var failing: [NodeName: (checks: Checks, vips: [String])] = [:]
     var remembering: [NodeName: [String]] = [:]
+    // These holders keep a VIP only because a member that passes their failing check is drained.
+    var stuck: Set<NodeName> = []
+    let drained: [NodeName] = elector.members.filter(\.draining).map(\.name)
     for vip in elector.vips {
+      let spare: Checks = Checks(elector.grades(for: vip).filter { drained.contains($0.member) }.map(\.grades.good))
       for (member, grades) in elector.grades(for: vip) {
         if grades.remembersFault, grades.bad.isEmpty { remembering[member, default: []].append(vip.name) }
         guard !grades.bad.isDisjoint(with: grades.isBeaten ? [.paths, .uplink] : .paths) else { continue }
         failing[member, default: ([], [])].checks.formUnion(grades.bad)
         failing[member]?.vips.append(vip.name)
+        if member == vip.holder, !grades.isBeaten, !grades.bad.intersection(spare).isDisjoint(with: .paths) {
+          stuck.insert(member)
+        }
       }
     }
     for (member, found) in failing.sorted(by: { $0.key < $1.key }) {
       guard let fault = found.checks.pathFault else { continue }
       add(
-        .degraded, .pathFailing, .node(member.text),
-        "\(member) \(fault.predicate), and may fail clients of VIP \(found.vips.shortList)", remedy: fault.remedy)
+        stuck.contains(member) ? .critical : .degraded, .pathFailing, .node(member.text),
+        "\(member) \(fault.predicate), and may fail clients of VIP \(found.vips.shortList)",
+        remedy: fault.remedy + (stuck.contains(member) ? ", or undrain another member" : ""))
     }
     for (member, vips) in remembering.sorted(by: { $0.key < $1.key }) {
       add(

@@ -3,6 +3,7 @@
 package import APIModel
 package import AgentKit
 internal import Control
+internal import Fitness
 internal import Intents
 internal import Kernel
 package import Primitives
@@ -82,8 +83,10 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     let others = freshReports.filter { $0.key != node && intents.drains[$0.key] == nil }.sorted { $0.key < $1.key }
     for service in freshReports[node]?.services ?? [] {
       let barred = plan.services.first { $0.name == service.name }?.postgresql.neverPromoted ?? []
+      let heirs: [NodeName] = others.map(\.key).filter { !barred.contains($0) }
       let views = others.filter { !barred.contains($0.key) }.flatMap { $0.value.services ?? [] }
-      guard let words = service.outage(afterHandoverTo: views) else { continue }
+      guard let words = service.outage(afterHandoverTo: views) ?? lostClients(of: service.name, after: node, to: heirs)
+      else { continue }
       return Refusal(ofDrain: node, words, advice: "fix that first, or override with \(Refusal.drainOverride)")
     }
     if let words = freshReports[node]?.siteDuties?.refusal {
@@ -117,6 +120,20 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
         advice: "fix that or move the VIP first, or override with \(Refusal.drainOverride)")
     }
     return nil
+  }
+
+  /// Set if `leader` beats every voter that could follow it.
+  private func lostClients(of service: String, after leader: NodeName, to heirs: [NodeName]) -> String? {
+    let name: String? = plan.services.first { $0.name == service }?.vip
+    guard plan.paths == .act, let elector: ElectorStatus = controls.view.elector,
+      let vip: VIPStatus = elector.vips.first(where: { $0.name == name && $0.holder == leader })
+    else { return nil }
+    let grades: [NodeName: Grades] = elector.grades(for: vip).reduce(into: [:]) { $0[$1.member] = $1.grades }
+    let voters: [NodeName] = plan.cluster.members.filter { $0.role == .voter && heirs.contains($0.name) }.map(\.name)
+    guard voters.allSatisfy({ ServiceFitness.beats(grades[leader] ?? Grades(), grades[$0] ?? Grades()) }),
+      let first: NodeName = voters.first, let fault = grades[first]?.bad.pathFault
+    else { return nil }
+    return "service \(service) would lose its clients, because \(first) \(fault.predicate)"
   }
 
   /// Counts at once, whereas a fault in the status has to last first.

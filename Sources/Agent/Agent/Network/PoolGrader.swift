@@ -60,7 +60,8 @@ struct PoolGrader: Sendable {
     }
     for pool in plan.balancer?.pools ?? [] where plan.paths == .act && lacking.contains(pool.name) {
       // By then the other members have checked again, and would have found a fault of the servers too.
-      let delay: TimeSpan = max(Self.shortestDelay, pool.check.every * 2 + pool.check.timeout)
+      // This node has checked again as well, and would have found their recovery.
+      let delay: TimeSpan = max(Self.shortestDelay, max(pool.check.every * 2, pool.check.down) + pool.check.timeout)
       if failingChecks.lasting(delay, now: now).contains(pool.name) { faulty.insert(pool.name) }
     }
     facts.faults[.pools] = faulty.intersection(lacking).min().map(Self.cause)

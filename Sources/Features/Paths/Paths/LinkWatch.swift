@@ -11,6 +11,8 @@ package struct LinkWatch: Sendable {
   private var gateways: [IPAddress] = []
   private var sent: [IPAddress: Probes] = [:]
   private var suspicion: Int = 0
+  /// In the last round.
+  package private(set) var passesLargePackets: Bool = false
 
   package init() {}
 
@@ -27,6 +29,7 @@ package struct LinkWatch: Sendable {
 
   package mutating func end(_ answered: [IPAddress: Probes]) {
     for (address, probes) in sent { neighbours[address]?.take(answered[address] ?? Probes(), of: probes) }
+    passesLargePackets = answered.values.contains { $0.largeEchoes > 0 }
     let hasLoss: Bool = neighbours.values.contains { $0.hasBeenClean && $0.isClean == false }
     suspicion = hasLoss ? Self.suspectRounds : max(0, suspicion - 1)
   }

@@ -16,6 +16,7 @@ struct PathGrader: Sendable {
   private var sender: ProbeSender = ProbeSender()
   private var watches: [UInt32: LinkWatch] = [:]
   private var deafness: [UInt32: DeafnessWatch] = [:]
+  private var loads: [UInt32: LoadWatch] = [:]
   /// By VIP.
   private var histories: [String: [Checks: CheckHistory]] = [:]
   private var interfaces: [PathSurvey.Link] = []
@@ -36,6 +37,7 @@ struct PathGrader: Sendable {
     let survey: PathSurvey = try PathSurvey(plan, interfaces: interfaces, peers: peers)
     // A node that is cut off has no rival, and must not come back with faults that have ended.
     let judged: [UInt32: LinkWatch] = try probe(survey.links).filter { !peers.isEmpty || !$0.value.isSilent }
+    followLoads(survey.links)
     needsListing = watches.values.contains { $0.isClean == false }
     let before: [String: [Checks: CheckHistory]] = exchange(&histories, with: [:])
     var all: [String: CheckFacts] = [:]
@@ -44,6 +46,11 @@ struct PathGrader: Sendable {
       let watch: LinkWatch? = ways.first.flatMap { watches[$0.link] }
       var results: [Checks: Bool] = [:]
       results[.link] = ways.first.flatMap { judged[$0.link]?.isClean }
+      if results[.link] == false, watch?.passesLargePackets == true,
+        ways.contains(where: { loads[$0.link]?.mayBeFull == true })
+      {
+        results[.link] = nil
+      }
       for way in ways {
         results[.route(way.family)] = way.hasRoute
         results[.gateway(way.family)] = way.gateway.flatMap {
@@ -61,6 +68,14 @@ struct PathGrader: Sendable {
       all[vip.name] = facts
     }
     return all
+  }
+
+  private mutating func followLoads(_ links: [UInt32: PathSurvey.Link]) {
+    loads = loads.filter { links[$0.key] != nil }
+    for (index, link) in links {
+      let text: [UInt8]? = try? Files.read("/sys/class/net/\(link.device.name)/statistics/rx_packets")
+      loads[index, default: LoadWatch()].record(text.flatMap { UInt64(String(decoding: $0.dropLast(), as: UTF8.self)) })
+    }
   }
 
   /// Each member begins behind itself, so that the probes spread over the cluster.

@@ -40,6 +40,10 @@ struct LeaderReach: Sendable {
     return (successor, cause)
   }
 
+  func members(beating node: NodeName) -> [NodeName] {
+    grades.filter { ServiceFitness.beats($0.value, grades[node] ?? Grades()) }.map(\.key)
+  }
+
   /// A target that the leader beats would hand the service back at once.
   func refusal(toMove service: String, from leader: NodeName?, to target: String) -> Refusal? {
     guard let leader, let best: Grades = grades[leader], let other: Grades = NodeName(target).flatMap({ grades[$0] }),

@@ -127,7 +127,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     act(on: step.intents)
     guard !plan.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
     let unroutable = Set(cluster.state.unroutableVIPs.values.joined())
-    services.setUnroutable(Set(plan.services.filter { $0.vip.map(unroutable.contains) == true }.map(\.name)))
+    services.setUnroutable(
+      Set(plan.services.filter { $0.vip.map(unroutable.contains) == true || hasBetterStandby($0) }.map(\.name)))
     // A stopping balancer makes this site look unhealthy, which must not begin a late handover.
     if !controls.view.isStopping, plan.cluster.members.contains(where: { $0.site != nil }) {
       for name in plan.services.map(\.name) {
@@ -250,7 +251,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       let name: String = service.name
       guard
         let (successor, cause) = reach[name, default: before[name] ?? LeaderReach()].handover(
-          of: service, plan, controls.view.elector, views, now: now, couldLead: { couldSucceed($0, in: service, views) }
+          of: service, plan, controls.view.elector, views, now: now,
+          couldLead: { couldSucceed($0, after: plan.node, in: service, views) }
         )
       else { continue }
       controls.record("service_notice", subject: name, cause: "\(cause), so \(successor) takes over")
@@ -259,8 +261,19 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     seen.withLock { $0.reach = reach }
   }
 
-  private func couldSucceed(_ node: NodeName, in service: ServiceConfiguration, _ views: ServiceViews) -> Bool {
-    guard let own: ServiceView = views[plan.node, service.name], !own.isPaused,
+  /// A planned move should then not come to this node, which would only hand the service on.
+  private func hasBetterStandby(_ service: ServiceConfiguration) -> Bool {
+    let better: [NodeName] = seen.withLock { $0.reach[service.name] }?.members(beating: plan.node) ?? []
+    guard !better.isEmpty, case let views = views, let leader: NodeName = views.leader(of: service.name),
+      leader != plan.node
+    else { return false }
+    return better.contains { $0 != leader && couldSucceed($0, after: leader, in: service, views) }
+  }
+
+  private func couldSucceed(
+    _ node: NodeName, after leader: NodeName, in service: ServiceConfiguration, _ views: ServiceViews
+  ) -> Bool {
+    guard let own: ServiceView = views[leader, service.name], !own.isPaused,
       let other: ServiceView = views[node, service.name],
       other.isFit, other.isDelayed != true, own.database?.closedPorts?.contains(node.text) != true
     else { return false }
