@@ -31,8 +31,9 @@ package struct CheckHistory: Sendable {
     pause = hasPassed == nil ? min(pause + 1, Self.longestPause) : 0
     if let hasPassed { failures = failures << 1 | (hasPassed ? 0 : 1) }
     if pause == Self.longestPause { failures = 0 }
+    let turnsBad: Bool = hasPassed == false && failures.nonzeroBitCount >= Self.failuresForBad
     // A lossy link passes some rounds by luck, so only four passes in a row end a fault.
-    isBad = failures.nonzeroBitCount >= Self.failuresForBad || isBad && failures & 0b1111 != 0
+    isBad = isPassable && (turnsBad || isBad && failures & 0b1111 != 0)
   }
 
   package var grade: Grade {

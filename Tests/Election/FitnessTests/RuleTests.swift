@@ -122,7 +122,7 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
   }
 
   @Test func `turns good no sooner than on a member that has seen it fail`() {
-    #expect(history((false, 10), (true, 6)).grade == .unknown)
+    for passes in 1...6 { #expect(history((false, 10), (true, passes)).grade == .unknown) }
     #expect(history((false, 10), (true, 7)).grade == .good)
   }
 

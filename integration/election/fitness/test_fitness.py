@@ -104,7 +104,7 @@ def test_a_drain_takes_no_service_to_a_member_without_a_route(stage):
     cluster = stage.cluster(heartbeat="100ms", cluster={"profile": "vm"},
                             extra=[f"services: {{job: {{run: {{{hooks}}}, vip: web, prefer: [n1, n2, n3]}}}}"])
     first, second, third = cluster.agents
-    wait_until(lambda: first.afloat("move", "job", "n1").returncode == 0, 30, "the service on n1", every=1)
+    wait_until(lambda: first.holder() == "n1" or not first.afloat("move", "job", "n1").returncode, 30, "the service on n1", every=1)
 
     def add_route(agent, lacking):
         def is_known():

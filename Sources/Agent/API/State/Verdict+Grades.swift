@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Primitives
+internal import Settings
 
 extension Verdict {
   mutating func judgeGrades() {
@@ -14,7 +15,12 @@ extension Verdict {
     var stuck: Set<NodeName> = []
     let drained: [NodeName] = elector.members.filter(\.draining).map(\.name)
     for vip in elector.vips {
-      let spare: Checks = Checks(elector.grades(for: vip).filter { drained.contains($0.member) }.map(\.grades.good))
+      let sound: [(member: NodeName, grades: Grades)] = elector.grades(for: vip).filter {
+        $0.grades.bad.isEmpty && $0.grades.good.contains(.link)
+      }
+      let areAllDrained: Bool =
+        sources.configuration.cluster?.paths == .act && sound.allSatisfy { drained.contains($0.member) }
+      let spare: Checks = areAllDrained ? Checks(sound.map(\.grades.good)) : []
       for (member, grades) in elector.grades(for: vip) {
         if grades.remembersFault, grades.bad.isEmpty { remembering[member, default: []].append(vip.name) }
         guard !grades.bad.isDisjoint(with: grades.isBeaten ? [.paths, .uplink] : .paths) else { continue }

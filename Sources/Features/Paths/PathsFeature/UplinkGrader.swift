@@ -30,16 +30,18 @@ struct UplinkGrader: Sendable {
         guard let address: IPAddress = vip.addresses.first(where: { $0.address.family == family })?.address else {
           continue
         }
-        let isExpected: Bool = Self.passesOfHolder(vip.name, view).contains(.route(family))
+        let isExpected: Bool = Self.checksOfHolder(vip.name, view).contains(.route(family))
         record(.route(family), !DefaultRoute.isMissing(from: address), isExpected: isExpected)
       }
     }
     return histories.isEmpty && before.isEmpty ? nil : histories.mapValues(Self.facts)
   }
 
-  private static func passesOfHolder(_ vip: String, _ view: NodeView) -> Checks {
+  private static func checksOfHolder(_ vip: String, _ view: NodeView) -> Checks {
     guard let status: VIPStatus = view.elector?.vips.first(where: { $0.name == vip }) else { return [] }
-    return view.elector?.grades(for: status).first { $0.member == status.holder }?.grades.good ?? []
+    return view.elector?.grades(for: status).first { $0.member == status.holder }.map {
+      $0.grades.good.union($0.grades.bad)
+    } ?? []
   }
 
   private static func facts(_ histories: [Checks: LossHistory]) -> CheckFacts {
