@@ -49,7 +49,6 @@ struct TrackedVIP: Sendable {
   private var peerLostAt = longAgo
   private(set) var readErrors: ErrorStreak?
   private(set) var workedAt: Instant?
-  private var firstResponseAt: Instant?
   private(set) var seen: (placement: Placement, at: Instant, isOwn: Bool)?
   /// The first of the reads that have named only other machines.
   private(set) var elsewhereSince: Instant?
@@ -136,16 +135,10 @@ struct TrackedVIP: Sendable {
 
   // MARK: Writes
 
-  /// A node whose network comes up late elects itself. Its write must not arrive before the real holder's heartbeats do.
-  private func awaitsNetwork(now: Instant) -> Bool {
-    holding.isOutnumbered && peers.isEmpty && peerLostAt == Self.longAgo && now - createdAt < CloudTiming.longestAction
-      && now - (firstResponseAt ?? now) < CloudTiming.shortestInterval
-  }
-
   /// Returns the call that is due, and counts it as made.
   mutating func beginWrite(number: UInt64, now: Instant) -> CloudCall.Kind? {
     switch write {
-    case .due(let time) where now >= time && !concedes && !waitsForServer(now: now) && !awaitsNetwork(now: now):
+    case .due(let time) where now >= time && !concedes && !waitsForServer(now: now):
       (write, wroteAt, elsewhereSince, isUnproven) = (.calling(number), now, nil, false)
       return .take(name, tenure: holding.tenure)
     case .running(let actions, let time) where now >= time:
@@ -224,7 +217,7 @@ struct TrackedVIP: Sendable {
       {
         writeErrors = nil
       }
-      (readErrors, workedAt, firstResponseAt) = (nil, startedAt, firstResponseAt ?? now)
+      (readErrors, workedAt) = (nil, startedAt)
       if failedWrites == nil { betterPeer = nil }
       if startedAt >= staleUntil, !isWriting { isUnverified = false }
       let isStale = startedAt < staleUntil && !placement.isOnly(node)
