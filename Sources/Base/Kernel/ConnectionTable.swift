@@ -4,7 +4,7 @@ internal import Glibc
 package import Primitives
 
 package enum ConnectionTable {
-  package struct Connection: Sendable {
+  package struct Connection: Hashable, Sendable {
     package let local: Endpoint
     package let remote: Endpoint
   }

@@ -24,10 +24,10 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// As CGate/kernel/GateLayout.h lays it out: the words of a kind, slot by slot, then those of the next.
   package static let slotCount = 256
-  package static let wordCount = 16 * slotCount
+  package static let wordCount = 20 * slotCount
   enum Kind: Int {
     case open, keep, pass, address, address6First, address6Last, serve, steer, view, link, accepted, node, quorum,
-      absent, borrowed, translated
+      absent, borrowed, translated, relay, relayAddress, relayAddress6First, relayAddress6Last
   }
 
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
@@ -35,7 +35,7 @@ package final class GateDeadlines: @unchecked Sendable {
     var count = Self.wordCount
     var address = mmap(nil, count * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
     // During an upgrade, an older agent may restart its elector from the new file. Its array ends before one of these.
-    for end in [Kind.quorum, .steer, .serve] where address == MAP_FAILED && errno == EINVAL {
+    for end in [Kind.relay, .quorum, .steer, .serve] where address == MAP_FAILED && errno == EINVAL {
       count = end.rawValue * Self.slotCount
       address = mmap(nil, count * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
     }
@@ -96,11 +96,21 @@ package final class GateDeadlines: @unchecked Sendable {
   /// Until `strays` new connections are taken, and segments of others that it does not know dropped; from then on the first are
   /// dropped, and the second reset.
   package func shutKeepingConnections(_ slot: Int, until deadline: Instant, own: LinkAddresses, strays: Instant) {
-    stopPassing(slot)
-    store(own, slot)
-    store(deadline, .keep, slot)
+    // A shut slot drops everything until the last store, whereas an open one would reset an earlier holder's connections.
     shut(slot)
-    store(strays, .pass, slot)
+    store(own, slot)
+    dropStrays(slot, until: strays)
+    store(deadline, .keep, slot)
+  }
+
+  /// While connections are kept. See `shutKeepingConnections`.
+  package func dropStrays(_ slot: Int, until deadline: Instant) { store(deadline, .pass, slot) }
+
+  /// While connections are kept, unknown segments go to `earlier`. `deadline` must be that of the last `passUnknown`.
+  package func relayUnknown(_ slot: Int, to earlier: LinkAddresses?, until deadline: Instant) {
+    guard let earlier else { return store(0, .relay, slot) }
+    store(earlier, slot, in: (.relayAddress, .relayAddress6First, .relayAddress6Last))
+    store(deadline, .relay, slot)
   }
 
   package func prolongConnections(_ slot: Int, until deadline: Instant) { store(deadline, .keep, slot) }
@@ -109,23 +119,26 @@ package final class GateDeadlines: @unchecked Sendable {
   package func endConnections(_ slot: Int) {
     store(Instant(nanoseconds: 0), .keep, slot)
     stopPassing(slot)
+    store(0, .relay, slot)
   }
 
   /// While the slot is open, segments of connections that this node does not know go to `previous`, the holder before it, until
   /// `deadline`.
   package func passUnknown(_ slot: Int, to previous: LinkAddresses, until deadline: Instant) {
-    endConnections(slot)
+    store(0, .keep, slot)
     store(previous, slot)
     store(deadline, .pass, slot)
   }
 
   package func stopPassing(_ slot: Int) { store(Instant(nanoseconds: 0), .pass, slot) }
 
-  func store(_ addresses: LinkAddresses, _ slot: Int) {
+  func store(
+    _ addresses: LinkAddresses, _ slot: Int, in kinds: (Kind, Kind, Kind) = (.address, .address6First, .address6Last)
+  ) {
     // The kernel wants them in network order.
-    store(UInt64((addresses.v4?.v4Value ?? 0).bigEndian), .address, slot)
-    store(addresses.v6.high.bigEndian, .address6First, slot)
-    store(addresses.v6.low.bigEndian, .address6Last, slot)
+    store(UInt64((addresses.v4?.v4Value ?? 0).bigEndian), kinds.0, slot)
+    store(addresses.v6.high.bigEndian, kinds.1, slot)
+    store(addresses.v6.low.bigEndian, kinds.2, slot)
   }
 
   func store(_ value: Instant, _ kind: Kind, _ slot: Int) {

@@ -28,6 +28,9 @@ extension NodeCore {
       telling.gradesByteCount = GradesReport.byteCount
       vips[vip.value].fitness.take(results, now: now)
       step(vip, now: now, effects: &effects)
+    case .deferDrain(let vip, let defers):
+      if exchange(&vips[vip.value].defersDrain, with: defers) != defers { changedStanding() }
+    case .connectionsEnded(let vip): leaveChain(vip)
     case .balancerStalled(let isStalled): isBalancerStalled = isStalled
     case .carrier(let up): changeCarrier(up: up, now: now, effects: &effects)
     case .vipCarrier(let vip, let up):

@@ -70,6 +70,8 @@ package enum Effect: Hashable, Sendable {
   case keepConnections(VIPIndex, gently: Bool)
   /// Before an `acquire`: what belongs to connections that nobody here knows is the member's, for as long.
   case passUnknown(VIPIndex, to: MemberIndex)
+  /// After a `passUnknown`, also behind the shut gate: those segments go to another member now, or to none.
+  case redirectUnknown(VIPIndex, to: MemberIndex?)
   /// The handover that started will not happen as planned: have the balancer resume.
   case handoverCancelled(VIPIndex)
   case moveRefused(VIPIndex, MoveRefusal)
@@ -84,8 +86,8 @@ package enum Effect: Hashable, Sendable {
 
 /// Effects of one call, in order. Storage is reserved once; a call never makes more than `limit`.
 package struct EffectBuffer: Sendable {
-  /// 256 VIPs with up to 8 effects each, 64 members with 2, services with 4, the datagrams, and some.
-  package static let limit = 256 * 8 + 64 * 2 + ServiceLimits.services * 4 + 2 * Telling.maximumDatagrams + 16
+  /// 256 VIPs with up to 9 effects each, 64 members with 2, services with 4, the datagrams, and some.
+  package static let limit = 256 * 9 + 64 * 2 + ServiceLimits.services * 4 + 2 * Telling.maximumDatagrams + 16
 
   package private(set) var effects: [Effect] = []
   /// Announcements among them.
@@ -121,6 +123,8 @@ package struct EffectBuffer: Sendable {
 /// What the shell tells a node, besides datagrams and time.
 package enum Command: Hashable, Sendable {
   case draining(Bool)
+  /// While true, a drain does not take the VIP from this node. A fault still does.
+  case deferDrain(VIPIndex, Bool)
   /// Whether this node meets what the VIP requires. `isUnrouted`: it has lost its route, but offers can find its connections.
   case requirements(VIPIndex, RequirementVerdict, isUnrouted: Bool = false)
   case checks(VIPIndex, CheckResults)
@@ -143,6 +147,8 @@ package enum Command: Hashable, Sendable {
   case addressResult(VIPIndex, ok: Bool)
   /// The answer to one `Effect.release`.
   case addressRemoved(VIPIndex)
+  /// This node has no connections from its time as the holder any more.
+  case connectionsEnded(VIPIndex)
   case intentsDigest(UInt64)
   case service(ServiceOrder)
   /// A detection time has passed without a heartbeat that was sent: the kernel gate has shut, and the peers have given this

@@ -31,10 +31,14 @@ struct Telling: Sendable {
   var grades: [Grades?] = []
   /// Zero until the agent has sent results of checks.
   var gradesByteCount: Int = 0
+  var kept: [UInt32] = []
+  /// Zero while this node keeps no connections.
+  var keptByteCount: Int = 0
 
   init() {
     addresses.reserveCapacity(DatagramLayout.maximumByteCount / VIPReport.byteCount)
     grades.reserveCapacity(addresses.capacity)
+    kept.reserveCapacity(addresses.capacity)
   }
 }
 
@@ -50,6 +54,9 @@ extension NodeCore {
     if goodbyeWanted { return 1 }
     lastLines.removeAll { $0.repeatsLeft == 0 }
     telling.lastLinesFrom = 0
+    if hasNews {
+      telling.keptByteCount = (0..<vipCount).contains { vips[$0].chain.serial != 0 } ? KeptSerial.byteCount : 0
+    }
     var byteCount = (telling.vipsLeft + lastLines.count) * vipByteCount + unlistedByteCount(now: now)
     telling.tellsUnlisted = unlistedByteCount(now: now) > 0
     if hasNews {
@@ -72,7 +79,9 @@ extension NodeCore {
     DatagramLayout.maximumByteCount - DatagramLayout.minimumByteCount - 6 * DatagramLayout.partHeaderByteCount
     - Datagram.softwareVersionLimit - 2 * reportByteCount
   private static let reportByteCount = PeerReport.byteCount + Patience.byteCount
-  private var vipByteCount: Int { VIPReport.byteCount + AddressesDigest.byteCount + telling.gradesByteCount }
+  private var vipByteCount: Int {
+    VIPReport.byteCount + AddressesDigest.byteCount + telling.gradesByteCount + telling.keptByteCount
+  }
 
   /// How many reports of a peer there are: the believed boot, and one that is not believed yet.
   private func reportCount(_ member: MemberIndex, now: Instant) -> Int {
@@ -187,12 +196,17 @@ extension NodeCore {
     guard vipCount > 0 || !lastLines.isEmpty, writer.begin(.vips, roomFor: VIPReport.byteCount) else { return }
     telling.addresses.removeAll(keepingCapacity: true)
     telling.grades.removeAll(keepingCapacity: true)
+    telling.kept.removeAll(keepingCapacity: true)
     tellNews(&writer, now: now)
     if telling.newsFrom == vipCount { tellLastLines(&writer) }
     if telling.newsFrom == vipCount, telling.lastLinesFrom == lastLines.count { tellSlice(&writer, now: now) }
     writer.end()
     if telling.gradesByteCount > 0, writer.begin(.grades, roomFor: GradesReport.byteCount) {
       for grades in telling.grades { _ = writer.append(GradesReport(grades)) }
+      writer.end()
+    }
+    if telling.kept.contains(where: { $0 != 0 }), writer.begin(.kept, roomFor: KeptSerial.byteCount) {
+      for serial in telling.kept { _ = writer.append(KeptSerial(serial)) }
       writer.end()
     }
     // Where the shell gives no addresses there is nothing to tell.
@@ -202,9 +216,10 @@ extension NodeCore {
     writer.end()
   }
 
-  /// With room for the grades and the digest of the addresses, which follow in parts of their own. A lost VIP has no slot.
+  /// With room for its entries in the parts that follow. A lost VIP has no slot.
   private mutating func tell(_ line: VIPReport, slot: Int?, _ writer: inout DatagramWriter) -> Bool {
-    let headers = DatagramLayout.partHeaderByteCount * (telling.gradesByteCount > 0 ? 2 : 1)
+    let headers =
+      DatagramLayout.partHeaderByteCount * (1 + telling.gradesByteCount.signum() + telling.keptByteCount.signum())
     let following = headers + (telling.addresses.count + 1) * (vipByteCount - VIPReport.byteCount)
     guard writer.remaining >= VIPReport.byteCount + following, writer.append(line) else { return false }
     let (digest, grades) = (
@@ -212,6 +227,8 @@ extension NodeCore {
     )
     telling.addresses.append(digest ?? 0)
     telling.grades.append(grades)
+    let serial = slot.map { vips[$0].chain.serial }
+    telling.kept.append(serial ?? 0)
     return true
   }
 
@@ -266,6 +283,6 @@ extension NodeCore {
     return VIPReport(
       vip: vips[slot].nameHash, priority: own.grades == nil ? vips[slot].priority : own.priority, role: role,
       eligible: own.eligible && !hidesEligibility(VIPIndex(slot)),
-      passesUnknown: vips[slot].keepsConnections, holder: holder)
+      passesUnknown: vips[slot].keepsConnections, holder: holder, relays: vips[slot].keepsConnections)
   }
 }

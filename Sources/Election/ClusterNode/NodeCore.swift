@@ -164,7 +164,9 @@ struct NodeCore: ~Copyable {
     if record.isConditional, record.requirements == .unmet(strict: true) { return .requirementsUnmet(strict: true) }
     if !mayHold, !faults.contains(.witnessAcquires) { return .notVoter }
     // One that follows a service goes where that is led, and the service leaves a node that is being drained.
-    if draining, record.service == nil, !faults.contains(.drainingAcquires) { return .draining }
+    if draining, record.service == nil, !(record.defersDrain && record.isClaimed), !faults.contains(.drainingAcquires) {
+      return .draining
+    }
     if !hasCarrier, !goesByAnswers(vip.value) { return .noCarrier }
     if !record.hasCarrier, !faults.contains(.vipCarrierIgnored) { return .noCarrier }
     if let failedUntil = record.failedUntil, now < failedUntil { return .addressFailed }

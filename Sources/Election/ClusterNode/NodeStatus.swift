@@ -24,6 +24,8 @@ package struct VIPView: Hashable, Sendable {
   /// Members that have, or had when last heard, other addresses for it than this node, one bit each.
   package var otherAddresses: UInt64 = 0
   package var handoverUnderWay = false
+  /// The holder forwards segments to all former holders, and not just to the last one.
+  package var holderRelays: Bool = false
   /// Ineligible until then, because the system refused the address so many times in a row.
   package var failedUntil: Instant?
   package var addressFailures = 0

@@ -161,7 +161,7 @@ extension NodeCore {
       {
         continue
       }
-      vips[slot].keeper = notice.keepsConnections && successor == selfIndex ? sender : nil
+      if successor == selfIndex { vips[slot].chain.predecessor = notice.keepsConnections ? sender : nil }
       // Who takes it in the successor's stead does so because it was let go, not because it was planned. The giver's detection
       // time counts for all, itself included.
       vips[slot].claim.reserve(
@@ -216,6 +216,8 @@ extension NodeCore {
       let held = candidacies[vip, sender].position == .holder
       let before = candidacies[vip, sender].holderHeard
       let isAwaited = stopAwaiting(slot, sender)
+      let serial = position < datagram.kept.count ? datagram.kept[position].value : 0
+      let changesChain = noteKept(report.relays ? serial : nil, of: vip, at: sender)
       candidacies.note(
         vip, of: sender, passesUnknown: report.passesUnknown, isUnconfigured: report.isUnconfigured,
         holderHeard: faults.contains(.hearsayIgnored) ? 0 : report.holder,
@@ -225,7 +227,7 @@ extension NodeCore {
         candidacies.announce(
           vip, by: sender, priority: priority, position: place, eligible: report.eligible && !isDeaf, now: now)
       else {
-        if isAwaited || hasNewGrades || before != 0 && report.holder != before {
+        if isAwaited || hasNewGrades || changesChain || before != 0 && report.holder != before {
           step(vip, now: now, effects: &effects)
         }
         continue

@@ -60,6 +60,7 @@ extension NodeCore {
         view.otherAddresses |= 1 << UInt64(slot)
       }
     }
+    view.holderRelays = view.holder.map { candidacies[vip, $0].keptSerial != nil } ?? false
     view.since = record.since
     view.failedUntil = record.failedUntil
     view.addressFailures = record.addressFailures

@@ -44,6 +44,7 @@ extension NodeCore {
       noteHolder(vip, vacancy: vacancy, now: now, effects: &effects)
       guard carryOut(decision, vip, now: now, effects: &effects) else { break }
     }
+    followChain(vip, effects: &effects)
     announceIfDue(vip, now: now, effects: &effects)
     noteLeaseDeadline(slot, now: now)
     noteStep(slot)
@@ -152,12 +153,7 @@ extension NodeCore {
     }
     vips[slot].awaitedSuccessor = nil
     if faults.contains(.announcesEarly) { vips[slot].announcements.startBurst(now: now) }
-    if let keeper = vips[slot].keeper, vips[slot].keepsConnections,
-      cause.isPlanned(by: keeper) || cause == .becameIneligible(keeper)
-    {
-      effects.append(.passUnknown(vip, to: keeper))
-    }
-    vips[slot].keeper = nil
+    headChain(vip, cause: cause, effects: &effects)
     effects.append(.acquire(vip, cause: cause))
     effects.append(.event(NodeEvent(.vipGained(vip), cause: cause, elapsed: silence)))
     sendWanted = true
@@ -237,6 +233,7 @@ extension NodeCore {
     vips[slot].announcements.stop()
     vips[slot].swapStartedAt = now
     vips[slot].releasesPending += 1
+    if handover.keepsConnections { joinChain(vip) }
     if handover.keepsConnections || outlastsRoute(vip) {
       if case .drained = handover.cause {
         effects.append(.keepConnections(vip, gently: true))

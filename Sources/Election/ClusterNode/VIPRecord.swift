@@ -75,8 +75,9 @@ struct VIPRecord: Sendable {
   var heldUnheardUntil: Instant?
   var announcements = AnnouncementSchedule()
 
-  /// The member that named this node its successor and keeps the connections that it has.
-  var keeper: MemberIndex?
+  var chain: KeeperChain = KeeperChain()
+  /// A drain leaves it here for now, because its handover would end requests.
+  var defersDrain: Bool = false
 
   /// For status: who holds it as this node sees it, since when, why.
   var holderSeen: MemberIndex?

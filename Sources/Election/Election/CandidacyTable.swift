@@ -13,6 +13,8 @@ package struct Candidacy: Hashable, Sendable {
   package var eligible = false
   /// Its gate could pass on what belongs to connections of a previous holder.
   package var passesUnknown = false
+  /// Its place among the former holders that keep connections, or 0. Nil if it does not relay, as an earlier release does not.
+  package var keptSerial: UInt32?
   /// The holder that it hears, by a fold of the name; 0 for none.
   package var holderHeard: UInt32 = 0
   /// Its configuration does not name the VIP.
@@ -114,6 +116,12 @@ package struct CandidacyTable: ~Copyable, Sendable {
   package mutating func grade(_ vip: VIPIndex, of member: MemberIndex, _ grades: Grades?) -> Bool {
     let index = place(vip, member)
     return exchange(&rows[index].grades, with: grades) != grades
+  }
+
+  /// True if the serial has changed.
+  package mutating func keep(_ vip: VIPIndex, at member: MemberIndex, serial: UInt32?) -> Bool {
+    let index: Int = place(vip, member)
+    return exchange(&rows[index].keptSerial, with: serial) != serial
   }
 
   /// Besides an announcement, and nothing that ranks depend on.

@@ -24,6 +24,9 @@ struct GateRefresh {
   private let ownIndex: MemberIndex
   /// Who has connections of a VIP that is about to be acquired.
   private var keepers = [MemberIndex?](repeating: nil, count: VIPIndex.limit)
+  /// The gate knows the NAT connections of a term by `until`, so that stays the same until another member has held the VIP.
+  private var forwarding: [(until: Instant, isKeeping: Bool)] = .init(
+    repeating: (Instant(nanoseconds: 0), false), count: VIPIndex.limit)
   private var isOpen = [Bool](repeating: false, count: VIPIndex.limit)
   /// The gate's slots of the VIPs that this node serves as a standby too.
   private var servedSlots: [Int] = []
@@ -74,6 +77,7 @@ struct GateRefresh {
       guard slot != slots[vip] else { continue }
       shut(VIPIndex(vip))
       if slots[vip] != Self.none { deadlines?.endConnections(slots[vip]) }
+      forwarding[vip] = (Instant(nanoseconds: 0), false)
       slots[vip] = slot
     }
   }
@@ -126,6 +130,7 @@ struct GateRefresh {
   mutating func keepConnections(_ vip: VIPIndex, now: Instant) {
     if steering.keepConnections(vip, now: now) { return shut(vip) }
     guard let deadlines, slots[vip.value] != Self.none, let own = address(of: ownIndex, beside: vip) else { return }
+    forwarding[vip.value].isKeeping = true
     deadlines.shutKeepingConnections(
       slots[vip.value], until: now + Self.keptAtOnce, own: own, strays: now + Self.straysDropped)
     shut(vip)
@@ -142,13 +147,33 @@ struct GateRefresh {
   /// Before the VIP is open.
   mutating func acquire(_ vip: VIPIndex, now: Instant) {
     let keeper = keepers[vip.value].take()
+    let resumesTerm: Bool = !forwarding[vip.value].isKeeping && now < forwarding[vip.value].until
+    if !resumesTerm { forwarding[vip.value] = (now + ElectionLimits.connectionsKept, false) }
     // A returning holder must accept offers until its gate opens.
     guard let deadlines, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
-    if let keeper, let to = address(of: keeper, beside: vip) {
-      deadlines.passUnknown(slots[vip.value], to: to, until: now + ElectionLimits.connectionsKept)
-    } else {
+    if keeper.flatMap({ address(of: $0, beside: vip) }) == nil {
+      forwarding[vip.value].until = Instant(nanoseconds: 0)
       deadlines.endConnections(slots[vip.value])
+    } else {
+      redirectUnknown(vip, to: keeper)
     }
+  }
+
+  func redirectUnknown(_ vip: VIPIndex, to member: MemberIndex?) {
+    guard let deadlines, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
+    let (slot, until): (Int, Instant) = (slots[vip.value], forwarding[vip.value].until)
+    let next: LinkAddresses? = member.flatMap { address(of: $0, beside: vip) }
+    if !forwarding[vip.value].isKeeping {
+      if let next { deadlines.passUnknown(slot, to: next, until: until) } else { deadlines.stopPassing(slot) }
+    }
+    deadlines.relayUnknown(slot, to: next, until: until)
+  }
+
+  /// Segments of the new holder's own connections may still travel down the chain, and must not be reset here.
+  mutating func noteOtherHolder(of vip: VIPIndex, now: Instant) {
+    if !forwarding[vip.value].isKeeping, !isOpen[vip.value] { forwarding[vip.value].until = Instant(nanoseconds: 0) }
+    guard forwarding[vip.value].isKeeping, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
+    deadlines?.dropStrays(slots[vip.value], until: now + Self.straysDropped)
   }
 
   func shutService(_ service: Int) {

@@ -7,13 +7,34 @@ import Membership
 import Primitives
 
 extension Hands {
-  func noteSuccessor(_ holder: MemberIndex, of vip: VIPIndex) {
+  func noteSuccessor(_ holder: MemberIndex, of vip: VIPIndex, relays: Bool) {
     guard let kept = connections[vip.value].kept, names.members[holder.value] != plan.configuration.node else { return }
     // Offers find the connections from any holder.
-    if kept.successor == nil || names.vips[vip.value]?.usesOffers == true {
+    if kept.successor == nil || kept.successorRelays && relays || names.vips[vip.value]?.usesOffers == true {
       connections[vip.value].kept?.successor = holder
+      connections[vip.value].kept?.successorRelays = relays
     } else if kept.successor != holder {
       connections[vip.value].kept?.isCutOff = true
+    }
+  }
+
+  /// Comes before the addresses go, because the kernel sends nothing without them. The successor may never see these connections.
+  func resetAfterHandover(_ vip: VIPIndex) {
+    guard exchange(&connections[vip.value].isHandedOver, with: false), gateSlot(vip) != nil,
+      let ends: [ConnectionReset.End] = held[vip.value]?.map({ ConnectionReset.End($0.prefix.address) })
+    else { return }
+    do throws(SystemError) {
+      let count: Int = try ConnectionReset.reset(ends)
+      guard count > 0 else { return }
+      resetCount += count
+      var event: ElectorEvent = ElectorEvent(
+        kind: .connectionsEnded, subject: names.vip(vip),
+        cause: "the handover has reset \(count) connection\(count == 1 ? "" : "s")",
+        unixNanoseconds: Clock.unixNanoseconds)
+      event.count = count
+      reporter.report(.event(event))
+    } catch {
+      reporter.event(.warning, subject: names.vip(vip), cause: "open connections may hang after the handover: \(error)")
     }
   }
 

@@ -85,6 +85,9 @@ final class Hands: @unchecked Sendable {
   var hasStarted = false
   /// By VIP: so often this node took it from a holder that had failed.
   var failovers: [String: UInt64] = [:]
+  /// The connections that planned handovers have reset.
+  var resetCount: Int = 0
+  private var deferredVIPs: Set<String> = []
   private var backlog: [NodeOrder] = []
   private var agentIsThere = true
   var hasCarrier: Bool
@@ -209,19 +212,20 @@ final class Hands: @unchecked Sendable {
     case .keepConnections(let vip, let gently):
       connections[vip.value].keepsGently = gently
       noteHandover(of: vip, isUnderWay: true)
-    case .passUnknown(let vip, let member): connections[vip.value].belongTo = member
     case .handoverStarting(let vip, let member, let deadline):
       noteHandover(of: vip, isUnderWay: true)
       // New clients keep arriving at a standby, so the balancer must not refuse them.
       if plan.servedVIPs.contains(where: { $0.name == names.vip(vip) }) {
         return tellNode(.command(.handoverReady(vip)))
       }
+      connections[vip.value].isHandedOver = true
       // A stalled worker cannot finish its requests, so waiting would only prolong the outage.
       if !balancerWatchdog.stalledWorkers.isEmpty { return tellNode(.command(.handoverReady(vip))) }
       guard let to = names.members[member.value] else { return }
       reporter.report(.handoverStarting(vip: names.vip(vip), to: to, deadline: deadline))
     case .handoverCancelled(let vip):
       noteHandover(of: vip, isUnderWay: false)
+      connections[vip.value].isHandedOver = false
       reporter.report(.handoverCancelled(vip: names.vip(vip)))
     case .moveRefused(let vip, let refusal): reporter.report(.moveRefused(vip: names.vip(vip), why: refusal.words))
     case .lease(let thing, let number):
@@ -283,6 +287,10 @@ final class Hands: @unchecked Sendable {
       plan = plan.knowing(addresses)
       tellNode(.reconfigure(plan, revision: nil))
     case .draining(let flag): tellNode(.command(.draining(flag)))
+    case .deferDrain(let vips):
+      for name in exchange(&deferredVIPs, with: Set(vips)).symmetricDifference(vips) {
+        if let slot = names.vipIndex(name) { tellNode(.command(.deferDrain(slot, vips.contains(name)))) }
+      }
     case .standings(let told):
       for standing in told { standings[standing.vip] = standing }
       tellStandings(told)

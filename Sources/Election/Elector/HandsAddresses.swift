@@ -94,6 +94,7 @@ extension Hands {
   func release(_ vip: VIPIndex) {
     if keepConnections(vip) { return tellNode(.command(.addressRemoved(vip))) }
     endKeeping(vip)
+    resetAfterHandover(vip)
     var addresses = held[vip.value] ?? []
     if addresses.isEmpty, let configuration = names.vips[vip.value] {
       addresses = interfaces.addresses(of: configuration, beside: otherAddresses)
@@ -104,6 +105,7 @@ extension Hands {
       removeOrOwe(address)
     }
     tellNode(.command(.addressRemoved(vip)))
+    tellNode(.command(.connectionsEnded(vip)))
   }
 
   /// What the system does not remove now is tried again until it is gone.

@@ -17,9 +17,10 @@ struct VIPConnections {
     var since: Instant
     /// Looks in a row that found none.
     var looksWithout = 0
-    /// The member that got the VIP from this node. Only that one passes segments on to here.
+    /// The present holder.
     var successor: MemberIndex?
-    /// The VIP has moved on from the successor.
+    var successorRelays: Bool = false
+    /// A later holder does not pass segments on to here.
     var isCutOff = false
     /// The IPv6 address of the present holder on the link.
     var holder: IPAddress?
@@ -28,16 +29,14 @@ struct VIPConnections {
   }
   /// Said before the release that it is about: keep them, gently or not.
   var keepsGently: Bool?
-  /// Said before the acquisition that it is about.
-  var belongTo: MemberIndex?
+  /// The next release is a planned handover that keeps no connections.
+  var isHandedOver: Bool = false
   /// This node does not hold the VIP, and its connections go on here.
   var kept: Kept?
   /// So many looks in a row must find no connection: what closes now has ended by then.
   static let looksWithout = 2
   /// None is left of those that were kept.
   var hasEnded: Bool { kept.map { $0.looksWithout >= Self.looksWithout } ?? false }
-  /// This node holds the VIP, and passes on to that member what it does not know.
-  var passedTo: MemberIndex?
   /// Since then this node has held or kept the addresses without a break.
   var ownedSince: Instant?
 }
@@ -56,7 +55,6 @@ extension Hands {
   func beginConnections(_ vip: VIPIndex) {
     let before = connections[vip.value]
     connections[vip.value] = VIPConnections()
-    connections[vip.value].passedTo = before.belongTo
     connections[vip.value].ownedSince = before.kept == nil ? Clock.monotonic : before.ownedSince
     guard let kept = before.kept else { return }
     // The heartbeat thread has ended it already, but a prolongation may have come after that.
@@ -65,14 +63,6 @@ extension Hands {
     if kept.detours?.isEmpty == false { for address in kept.addresses { removeOrOwe(address) } }
     for detour in kept.detours ?? [] { detour.remove(on: netlink) }
     reporter.report(.connectionsGone(vip: names.vip(vip)))
-  }
-
-  /// The member is gone, its connections with it: their clients are to be told so by a reset.
-  func stopPassing(to member: MemberIndex) {
-    for slot in connections.indices where connections[slot].passedTo == member {
-      connections[slot].passedTo = nil
-      if let gate = gateSlot(VIPIndex(slot)) { deadlines?.stopPassing(gate) }
-    }
   }
 
   /// Instead of a release, if that was ordered: the addresses stay for a while, and nobody answers for them.
@@ -84,7 +74,6 @@ extension Hands {
     }
     held[vip.value] = nil
     for address in addresses { lifetimes.forget(address) }
-    connections[vip.value].passedTo = nil
     connections[vip.value].kept = VIPConnections.Kept(addresses: addresses, gate: gate, since: Clock.monotonic)
     reporter.report(
       .connectionsStay(vip: names.vip(vip), deadline: ElectionLimits.connectionsKept, gently: gently))
@@ -148,6 +137,7 @@ extension Hands {
   func endKeeping(_ vip: VIPIndex) {
     guard let kept = connections[vip.value].kept else { return }
     connections[vip.value].kept = nil
+    tellNode(.command(.connectionsEnded(vip)))
     deadlines?.prolongConnections(kept.gate, until: Instant(nanoseconds: 0))
     for address in kept.addresses { removeOrOwe(address) }
     for detour in kept.detours ?? [] { detour.remove(on: netlink) }

@@ -41,7 +41,7 @@ extension Hands {
       vips[vips.count - 1].isHeldByDeafMember = view.ineligible == .unheard
       vips[vips.count - 1].failovers = failovers[configuration.name] ?? 0
       if let holder = view.holder {
-        noteSuccessor(holder, of: VIPIndex(slot))
+        noteSuccessor(holder, of: VIPIndex(slot), relays: view.holderRelays)
         noteHolder(holder, of: VIPIndex(slot))
       }
     }
@@ -78,6 +78,7 @@ extension Hands {
       warnings: reporter.allWarnings(picture.shell) + detectionWarning(picture.snapshot), hostFaults: hostFaults,
       voters: voters(picture.snapshot))
     status.steering = steeringStatus
+    status.resetCount = resetCount
     reporter.report(.status(status))
   }
 
@@ -161,7 +162,6 @@ extension Hands {
     case .vipHeldBy: break  // seen in every status
     case .memberAlive(let member): tell(.memberAlive, subject: names.member(member), cause: "heard", at: at, steps: [:])
     case .memberDead(let member):
-      stopPassing(to: member)
       tell(
         .memberDead, subject: names.member(member),
         cause: event.cause == .none ? "became unreachable" : event.cause.words(names.member), at: at,

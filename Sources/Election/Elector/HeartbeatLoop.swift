@@ -270,9 +270,8 @@ struct HeartbeatLoop: ~Copyable {
     case .keepConnections(let vip, let gently):
       gate.keepConnections(vip, now: wokeAt)
       tellHands(.keepConnections(vip, gently: gently))
-    case .passUnknown(let vip, let member):
-      gate.passUnknown(vip, to: member)
-      tellHands(.passUnknown(vip, to: member))
+    case .passUnknown(let vip, let member): gate.passUnknown(vip, to: member)
+    case .redirectUnknown(let vip, let member): gate.redirectUnknown(vip, to: member)
     case .announce(let vip): tellHands(.announce(vip))
     case .handoverStarting(let vip, let member, let deadline):
       tellHands(.handoverStarting(vip, to: member, deadline: deadline))
@@ -283,6 +282,7 @@ struct HeartbeatLoop: ~Copyable {
     case .lease(let thing, let number): if !push(.lease(thing, number: number)) { counters.lostOrders &+= 1 }
     case .event(let event):
       if case .memberDead(let member) = event.kind { versionsTold &= ~(1 << UInt64(member.value)) }
+      if case .vipHeldBy(let vip, _) = event.kind { gate.noteOtherHolder(of: vip, now: wokeAt) }
       tellHands(.event(event, at: now))
     case .exit: wantsToEnd = true
     }

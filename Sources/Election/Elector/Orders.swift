@@ -20,8 +20,6 @@ enum HandsOrder: Sendable {
   case announce(VIPIndex)
   /// The next `release` leaves the addresses to the connections that there are.
   case keepConnections(VIPIndex, gently: Bool)
-  /// Before an `acquire`: what belongs to connections that are unknown here is the member's.
-  case passUnknown(VIPIndex, to: MemberIndex)
   case handoverStarting(VIPIndex, to: MemberIndex, deadline: TimeSpan)
   case handoverCancelled(VIPIndex)
   case moveRefused(VIPIndex, MoveRefusal)
@@ -47,7 +45,9 @@ enum NodeOrder: Sendable {
   /// The node waits for it, or the hands go by it already.
   var mustArrive: Bool {
     switch self {
-    case .command(.addressResult), .command(.addressRemoved), .command(.service), .reconfigure, .voters: true
+    case .command(.addressResult), .command(.addressRemoved), .command(.service), .command(.connectionsEnded),
+      .command(.deferDrain), .reconfigure, .voters:
+      true
     case .command: false
     }
   }

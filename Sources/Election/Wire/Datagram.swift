@@ -13,6 +13,7 @@ package struct Datagram {
   /// Of the first of `vips`, in their order; none from senders that do not tell.
   package let addresses: Entries<AddressesDigest>
   package let grades: Entries<GradesReport>
+  package let kept: Entries<KeptSerial>
   package let unlisted: Entries<UnlistedSender>
   package let releases: Entries<ReleaseNotice>
   /// One, or none where the sender says nothing about leases.
@@ -67,6 +68,7 @@ package struct Datagram {
     var vips = empty
     var addresses = empty
     var grades = empty
+    var kept = empty
     var unlisted = empty
     var releases = empty
     var voter = empty
@@ -105,6 +107,9 @@ package struct Datagram {
       case .grades:
         guard length % GradesReport.byteCount == 0 else { return nil }
         grades = value
+      case .kept:
+        guard length % KeptSerial.byteCount == 0 else { return nil }
+        kept = value
       case .unlisted:
         guard length % UnlistedSender.byteCount == 0 else { return nil }
         unlisted = value
@@ -136,6 +141,7 @@ package struct Datagram {
     self.vips = Entries(bytes: vips)
     self.addresses = Entries(bytes: addresses)
     self.grades = Entries(bytes: grades)
+    self.kept = Entries(bytes: kept)
     self.unlisted = Entries(bytes: unlisted)
     self.releases = Entries(bytes: releases)
     self.voter = Entries(bytes: voter)
@@ -202,7 +208,7 @@ extension VIPReport: WireEntry {
       eligible: bytes.u8(offset + 11) & 1 == 1, passesUnknown: bytes.u8(offset + 11) & 2 == 2,
       holder: bytes.u8(offset + 11) & 4 == 4 ? bytes.u32(offset + 12) : 0,
       isUnconfigured: bytes.u8(offset + 11) & 8 == 8,
-      term: bytes.u8(offset + 11) & 4 == 4 ? 0 : bytes.u32(offset + 12))
+      term: bytes.u8(offset + 11) & 4 == 4 ? 0 : bytes.u32(offset + 12), relays: bytes.u8(offset + 11) & 16 == 16)
   }
 }
 

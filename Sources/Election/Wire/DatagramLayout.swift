@@ -74,6 +74,8 @@ package enum PartType: UInt16, Sendable {
   case unlisted = 8
   /// One `GradesReport` per report of the part `vips`, in its order.
   case grades = 9
+  /// One `KeptSerial` per report of the part `vips`, in its order. The part is absent if all are zero.
+  case kept = 10
   /// `LeaseAsk`s, 16 bytes each.
   case leaseAsks = 16
   /// `LeaseGrant`s, 24 bytes each.
@@ -167,7 +169,7 @@ package struct PeerReport: Equatable, Sendable {
 
 /// What the sender is to a VIP. Flag 1: eligible; flag 2: it could pass on what belongs to a previous holder's connections;
 /// flag 4: it hears another member that holds the VIP, and names it; flag 8: its configuration does not name the VIP any more,
-/// and this is the last that it tells of it.
+/// and this is the last that it tells of it; flag 16: it sends and follows `KeptSerial`s.
 ///
 ///     0 VIP (64) | 8 priority (16) | 10 role (8) | 11 flags (8) | 12 term, or with flag 4 fold of the holder's name (32)
 package struct VIPReport: Equatable, Sendable {
@@ -178,6 +180,7 @@ package struct VIPReport: Equatable, Sendable {
   package var role: Role
   package var eligible: Bool
   package var passesUnknown: Bool
+  package var relays: Bool
   /// `StableHash.fold` of the name of the holder that the sender hears; 0 for none.
   package var holder: UInt32
   package var isUnconfigured: Bool
@@ -185,8 +188,9 @@ package struct VIPReport: Equatable, Sendable {
 
   @inlinable package init(
     vip: UInt64, priority: UInt16, role: Role, eligible: Bool, passesUnknown: Bool = false, holder: UInt32 = 0,
-    isUnconfigured: Bool = false, term: UInt32 = 0
+    isUnconfigured: Bool = false, term: UInt32 = 0, relays: Bool = false
   ) {
+    self.relays = relays
     self.isUnconfigured = isUnconfigured
     self.vip = vip
     self.priority = priority

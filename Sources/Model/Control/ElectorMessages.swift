@@ -151,6 +151,8 @@ package enum ElectorCommand: Codable, Sendable {
   case otherAddresses([NodeName: [IPAddress]])
   /// Operators asked this node to give everything away, and to take nothing.
   case draining(Bool)
+  /// The whole list of the VIPs that a drain leaves on this node for now.
+  case deferDrain([String])
   /// For VIPs with requirements: whether this node meets them. VIPs that are not named stay as they were.
   /// The first one carries the descriptor of the `ProgressPage`, which an older elector just closes.
   case standings([VIPStanding])
@@ -371,6 +373,8 @@ package struct ElectorStatus: Codable, Equatable, Sendable {
   package var hostFaults: [String]
   /// Nil unless a VIP uses offers.
   package var steering: SteeringStatus?
+  /// The connections that this elector has reset in planned handovers.
+  package var resetCount: Int?
 
   package init(
     vips: [VIPStatus], members: [MemberStatus], dropped: [String: UInt64], worstStall: TimeSpan,
@@ -385,30 +389,6 @@ package struct ElectorStatus: Codable, Equatable, Sendable {
     self.detectionTime = detectionTime
     self.warnings = warnings
     self.hostFaults = hostFaults
-  }
-}
-
-/// One line of the event log.
-package struct ElectorEvent: Codable, Equatable, Sendable {
-  package enum Kind: String, Codable, Sendable {
-    case vipGained, vipLost, vipAddressFailed, memberAlive, memberSuspect, memberDead, handoverDone, warning
-    /// Members that are heard otherwise are not heard on the interface; they have been heard there for a while again.
-    case pathLost, pathBack
-  }
-  package var kind: Kind
-  /// VIP, member or interface.
-  package var subject: String
-  package var cause: String
-  package var unixNanoseconds: Int64
-  /// Times of the steps in words → nanoseconds ("detect", "decide", "activate"), where there were any.
-  package var steps: [String: Int64]
-
-  package init(kind: Kind, subject: String, cause: String, unixNanoseconds: Int64, steps: [String: Int64] = [:]) {
-    self.kind = kind
-    self.subject = subject
-    self.cause = cause
-    self.unixNanoseconds = unixNanoseconds
-    self.steps = steps
   }
 }
 

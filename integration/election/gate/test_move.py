@@ -35,18 +35,3 @@ def test_move_refuses_unknown_names_and_dead_nodes(stage):
     wait_until(lambda: other.name in [one["name"] for one in holder.query("members") if one["state"] == "dead"], 15, "a death")
     assert holder.afloat("move", "web", other.name).returncode != 0
     assert holder in cluster.holders()
-
-
-def test_a_second_handover_warns_of_the_first_holders_connections(stage):
-    cluster = stage.cluster(backends=1)
-    first = cluster.wait_for_holder()
-    second, third = (agent for agent in cluster.agents if agent is not first)
-    cluster.wait_for_service()
-    wait_until(lambda: len(first.query("vips")[0]["eligible"]) == 3, 20, "three eligible members")
-    with cluster.lan.client.socket() as client:
-        client.connect((cluster.vip, 80))
-        client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-        assert client.recv(999) and first.afloat("move", "web", second.name).returncode == 0
-        warning = f"connections that {first.name} kept from an earlier move are reset"
-        wait_until(lambda: warning in second.afloat("drain", second.name, "--check").stdout, 10, "the warning")
-        assert warning in second.afloat("move", "web", third.name).stdout

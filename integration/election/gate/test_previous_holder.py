@@ -76,19 +76,6 @@ def test_the_successors_own_connections_hold_no_drain(stage, layout):
     assert first.afloat("drain", "--deadline", "15s").returncode == 0
 
 
-def test_a_further_move_resets_the_first_holders_clients_at_once(stage):
-    cluster, _ = echo_cluster(stage, timing=SLOW)
-    first, second, third = first_and_others(cluster)
-    line = Line(cluster.lan.client, VIP, SERVICE)
-    assert line.asks("before")
-    move(cluster, second.name)
-    move(cluster, third.name)
-    with pytest.raises(ConnectionResetError):
-        line.connection.recv(1)
-    assert first.afloat("drain", "--deadline", "15s").returncode == 0
-    assert "the VIP has moved again" in first.afloat("events").stdout
-
-
 def test_a_drain_waits_for_a_connection_whose_source_is_translated_to_the_vip(stage):
     cluster, _ = echo_cluster(stage, timing=SLOW)
     first = cluster.holder()

@@ -15,9 +15,7 @@
 // An IPv4 address, in network order: of the previous holder while it is open, of this node while it keeps connections. 0 where
 // there is none.
 #define AFLOAT_GATE_ADDRESS 3
-// The same by IPv6: the first eight bytes, and the last.
-#define AFLOAT_GATE_ADDRESS6_FIRST 4
-#define AFLOAT_GATE_ADDRESS6_LAST 5
+// The next two words have the same by IPv6.
 // Until when this node serves the packets that reach it, also as a standby. Only the holder responds to neighbours.
 #define AFLOAT_GATE_SERVE 6
 // Until when this node steers the VIP's packets and accepts new connections, also as a standby.
@@ -38,7 +36,11 @@
 #define AFLOAT_GATE_BORROWED 14
 // Not 0 while NAT may still translate that VIP's flows on this host. It overrules AFLOAT_GATE_ABSENT too.
 #define AFLOAT_GATE_TRANSLATED 15
-#define AFLOAT_GATE_WORDS (16 * AFLOAT_GATE_SLOTS)
+// While connections are kept: until when unknown segments go on to an earlier holder. It is the last AFLOAT_GATE_PASS of the open slot.
+#define AFLOAT_GATE_RELAY 16
+// That holder's addresses, in three words like those from AFLOAT_GATE_ADDRESS.
+#define AFLOAT_GATE_RELAY_ADDRESS 17
+#define AFLOAT_GATE_WORDS (20 * AFLOAT_GATE_SLOTS)
 // Any more are reported as not fenced.
 #define AFLOAT_GATE_FURTHER_INTERFACES 4096
 // Addresses that are guarded, over all slots.

@@ -13,7 +13,7 @@
 // An opening is taken all the same: a repetition would cost its client a second, and the new connection is one of those that are
 // kept. What else it does not know is dropped, because it may belong to another holder; the client repeats it. To find the way to
 // a client it asks in its own name. The new holder passes segments of connections that it does not know on to it, by its hardware
-// address; it answers the clients by itself.
+// address; it answers the clients by itself. It relays the segments that it does not know either to the holder before it.
 #pragma once
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
@@ -72,28 +72,37 @@ static __always_inline __u32 state_of(struct __sk_buff *packet, struct bpf_sock_
   return state;
 }
 
-static __always_inline int is_known(struct __sk_buff *packet, struct bpf_sock_tuple *tuple, int is_v6) {
-  __u32 state = state_of(packet, tuple, is_v6);
-  return state && state != BPF_TCP_LISTEN;
-}
-
-static __always_inline struct address address6(__u32 slot) {
-  __u64 halves[2] = {word(slot, AFLOAT_GATE_ADDRESS6_FIRST), word(slot, AFLOAT_GATE_ADDRESS6_LAST)};
+static __always_inline struct address address6(__u32 slot, __u32 kind) {
+  __u64 halves[2] = {word(slot, kind + 1), word(slot, kind + 2)};
   struct address address;
   __builtin_memcpy(address.bytes, halves, sizeof address);
   return address;
 }
 
 // To the previous holder, whatever the neighbours' caches say of the packet's own target.
-static __always_inline int pass_on(struct __sk_buff *packet, __u32 slot, int is_v6) {
-  struct bpf_redir_neigh next = {.nh_family = 2 /* AF_INET */, .ipv4_nh = (__u32)word(slot, AFLOAT_GATE_ADDRESS)};
+static __always_inline int pass_on(struct __sk_buff *packet, __u32 slot, __u32 kind, int is_v6) {
+  struct bpf_redir_neigh next = {.nh_family = 2 /* AF_INET */, .ipv4_nh = (__u32)word(slot, kind)};
   // The kernel asks for the hardware address of an IPv6 neighbour for packets of both families.
   if (is_v6 || !next.ipv4_nh) {
-    struct address address = address6(slot);
+    struct address address = address6(slot, kind);
     next.nh_family = 10 /* AF_INET6 */;
     __builtin_memcpy(next.ipv6_nh, address.bytes, sizeof address);
   }
   return bpf_redirect_neigh(packet->ifindex, &next, sizeof next, 0);
+}
+
+// Members whose views differ may relay in a circle, so each relay costs a hop. Only untagged Ethernet frames come here.
+static __always_inline int relay(struct __sk_buff *packet, __u32 slot, int is_v6) {
+  // The last node of the chain would reset a stray of the new holder until it has heard of the move. It gets the first 100 ms for that.
+  enum { rest_of_first_second = 900 * 1000 * 1000 };
+  __u64 strays = word(slot, AFLOAT_GATE_PASS);
+  if (strays > rest_of_first_second && is_before(strays - rest_of_first_second)) return TC_ACT_SHOT;
+  __u32 at = ETH_HLEN + (is_v6 ? 7 : 8);
+  __u8 hops;
+  if (bpf_skb_load_bytes(packet, at, &hops, 1) || hops-- <= 1) return TC_ACT_SHOT;
+  if (bpf_skb_store_bytes(packet, at, &hops, 1, 0)) return TC_ACT_SHOT;
+  if (!is_v6 && bpf_l3_csum_replace(packet, ETH_HLEN + 10, bpf_htons(0x0100), 0, 2)) return TC_ACT_SHOT;
+  return pass_on(packet, slot, AFLOAT_GATE_RELAY_ADDRESS, is_v6);
 }
 
 enum { any_handover = 1 };
@@ -133,7 +142,7 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
     tuple->ipv4.sport = segment.source_port;
     tuple->ipv4.dport = segment.target_port;
   }
-  __u64 handover = word(slot, AFLOAT_GATE_PASS);
+  __u64 handover = word(slot, is_open ? AFLOAT_GATE_PASS : AFLOAT_GATE_RELAY);
   // With an ACK it answers a connection from here, which has no socket at this address if its source was translated.
   if (is_open && (segment.flags & flag_syn)) {
     bpf_map_update_elem(&afloat_opened, tuple, &handover, BPF_ANY);
@@ -143,16 +152,18 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
   if (is_opening) return state_of(packet, tuple, is_v6) ? pass() : otherwise;
   // A reply without a socket is forwarded. Its connection stays here if the VIP comes back.
   if (!is_open && direction == OUTPUT && !packet->sk) note_forwarded(tuple, is_v6);
-  if (!is_open) return is_early && !is_known(packet, tuple, is_v6) ? otherwise : pass();
   // What comes by lo comes from here. What has a tag is judged again on its VLAN's interface, where the previous holder is. What
   // is for another host (a switch floods, and this interface listens to all) is none of ours.
-  if (packet->ifindex == 1 || packet->vlan_present || packet->pkt_type != packet_host) return pass();
+  int may_forward = direction == INPUT && packet->ifindex != 1 && !packet->vlan_present && packet->pkt_type == packet_host &&
+                    (is_open || (is_before(handover) && at == ETH_HLEN + (is_v6 ? 40 : 20)));
+  if (!may_forward && !is_early) return pass();
   __u32 state = state_of(packet, tuple, is_v6);
   if (state == BPF_TCP_NEW_SYN_RECV) bpf_map_delete_elem(&afloat_opened, tuple);
   if (state && state != BPF_TCP_LISTEN) return pass();
   __u64 *opened = bpf_map_lookup_elem(&afloat_opened, tuple);
   if (opened && (*opened == handover || *opened == any_handover)) return pass();
-  return pass_on(packet, slot, is_v6);
+  if (!may_forward) return otherwise;
+  return is_open ? pass_on(packet, slot, AFLOAT_GATE_ADDRESS, is_v6) : relay(packet, slot, is_v6);
 }
 
 static __always_inline int judge_v4(struct __sk_buff *packet, __u32 at, enum direction direction) {
@@ -206,7 +217,7 @@ static __always_inline int solicit_as_self(struct __sk_buff *packet, __u32 at, _
                                            struct address *source) {
   __u8 type;
   if (bpf_skb_load_bytes(packet, icmp, &type, 1) || type != solicitation) return TC_ACT_SHOT;
-  struct address own = address6(slot);
+  struct address own = address6(slot, AFLOAT_GATE_ADDRESS);
   __s64 change = bpf_csum_diff((__be32 *)source, sizeof *source, (__be32 *)&own, sizeof own, 0);
   if (change < 0 || bpf_l4_csum_replace(packet, icmp + 2, 0, (__u64)change, BPF_F_PSEUDO_HDR)) return TC_ACT_SHOT;
   return bpf_skb_store_bytes(packet, at + 8, &own, sizeof own, 0) ? TC_ACT_SHOT : pass();
