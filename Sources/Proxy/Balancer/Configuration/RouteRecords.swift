@@ -119,7 +119,8 @@ struct RouteBuilder {
       record.pool = pool
     case .redirect(let to, let status):
       target = try memory.template(to, for: .url)
-      let head = memory.text("\(PreparedAnswer.statusLine(status))Content-Length: 0\r\nLocation: ")
+      let lifetime = route.hasBoundedRedirect ? "Cache-Control: max-age=\(RouteConfiguration.redirectSeconds)\r\n" : ""
+      let head = memory.text("\(PreparedAnswer.statusLine(status))\(lifetime)Content-Length: 0\r\nLocation: ")
       record.action = .redirect(head: head, memory.keep(target))
     case .respond(let status, let body, let fields):
       let cut = Set((route.responseFields.remove + route.responseFields.set.map(\.name)).map { $0.lowercased() })

@@ -119,7 +119,8 @@ extension Worker {
   private mutating func redirectToFolder(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ path: TargetPath
   ) {
-    let start: StaticString = "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
+    let start: StaticString =
+      "HTTP/1.1 301 Moved Permanently\r\nCache-Control: max-age=3600\r\nContent-Length: 0\r\nLocation: "
     var location = TextOutput(targetArea, capacity: Self.targetByteCount)
     path.writeDirectory(of: receiveStart, to: &location)
     location.append("\r\n")

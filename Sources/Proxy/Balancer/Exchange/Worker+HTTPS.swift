@@ -57,10 +57,11 @@ extension Worker {
     if !health.isEmpty, path.text.starts(with: health), path.text.dropFirst(health.count).first ?? 47 == 47 {
       return false
     }
+    // A stored redirect would lead to a closed port after a rollback. `hsts` is the way to make clients remember.
     let start: StaticString =
       head.method == .get || head.method == .head
-      ? "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
-      : "HTTP/1.1 308 Permanent Redirect\r\nContent-Length: 0\r\nLocation: "
+      ? "HTTP/1.1 301 Moved Permanently\r\nCache-Control: max-age=0\r\nContent-Length: 0\r\nLocation: "
+      : "HTTP/1.1 308 Permanent Redirect\r\nCache-Control: max-age=0\r\nContent-Length: 0\r\nLocation: "
     redirect(index, client, head, count, Text(start), target, path)
     return true
   }
