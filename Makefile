@@ -72,10 +72,11 @@ lint: packages-for-lint  ## style of Swift, Python and shell sources
 format:  ## format the Swift sources in place
 	$(SWIFT) format -i -r Sources Tests Package.swift
 
-reference: packages-for-runner build  ## generate docs/reference/commands.md from the help, and the JSON Schema from configuration.md
+reference: packages-for-runner build  ## generate the pages of commands and of the preflight, and the JSON Schema from configuration.md
 	$(RELEASE)/afloat --experimental-dump-help | $(PYTHON) packaging/commands_page.py > .build/commands.md
 	$(PYTHON) packaging/schema.py < docs/reference/configuration.md > .build/afloat.schema.json
-	mv .build/commands.md docs/reference/
+	{ sed '/^<!--/q' docs/reference/preflight.md && $(RELEASE)/afloat risk-table; } > .build/preflight.md
+	mv .build/commands.md .build/preflight.md docs/reference/
 	mv .build/afloat.schema.json packaging/
 
 demo: packages-for-demo build  ## three nodes, three backends, one client, real faults; KEEP=1 leaves the cluster up

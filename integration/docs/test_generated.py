@@ -30,6 +30,10 @@ def test_the_page_of_commands_is_current(afloat):
     assert page == (ROOT / "docs/reference/commands.md").read_text(), "run make reference"
 
 
+def test_the_tables_of_the_preflight_are_current(afloat):
+    assert (ROOT / "docs/reference/preflight.md").read_text().partition("-->\n")[2] == afloat("risk-table").stdout, "run make reference"
+
+
 def test_statuses_that_commands_share_become_one_table():
     text = "Run it as root.\nExit status: 0 done; 2 wrong usage, or a bad file; 3 refused.\nExample: afloat one"
     commands = [{"commandName": name, "abstract": "Do it.", "discussion": text, "shouldDisplay": True} for name in ("one", "two")]

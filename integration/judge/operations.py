@@ -8,6 +8,7 @@ from judge import reports
 from judge.faults import power
 from judge.rows import Operation, Targets
 from judge.scene import Node, Scene
+from judge.traits import Trait
 from lab import wait_until
 
 PAUSE = 2
@@ -55,7 +56,7 @@ def reload(scene: Scene, node: Node) -> Iterator[int]:
 
 OPERATIONS = {
     "drain-off": Operation(drain_and_reboot, targets=Targets.SERVING),
-    "move-twice": Operation(move_twice, targets=Targets.HOLDER),
+    "move-twice": Operation(move_twice, targets=Targets.HOLDER, resets_on=Trait.QUORUM),
     "restart": Operation(restart, targets=Targets.SERVING),
     "reload": Operation(reload, targets=Targets.HOLDER),
 }

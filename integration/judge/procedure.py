@@ -89,16 +89,16 @@ class Procedure:
         self._observe_healing()
 
     @contextlib.contextmanager
-    def _downloading(self, findings: list[str]) -> Iterator[None]:
+    def _downloading(self, findings: list[str], expected: str = "") -> Iterator[None]:
         self.scene.downloads_end.clear()
         downloads = self.clients.download(self.scene.downloads)
         yield
         self.scene.downloads_end.set()
-        if broken := [error for one in downloads if (error := one.result())]:
+        if broken := [error for one in downloads if (error := one.result()) not in ("", expected)]:
             findings.append(f"{len(broken)} of {len(downloads)} downloads break ({', '.join(sorted(set(broken)))})")
 
     def _operation(self, operation: Operation, node: Node) -> None:
-        with self._downloading(self.seen.damage):
+        with self._downloading(self.seen.damage, "ConnectionResetError" if operation.resets_on & self.scene.traits else ""):
             began = now()
             assert not any(operation.commands(self.scene, node)), "a command did not exit 0"
         self._observe_healing()

@@ -52,6 +52,8 @@ class Fault(Row):
 class Operation(Row):
     # It yields the exit status of each command.
     commands: Callable[[Scene, Node], Iterator[int]]
+    # On these set-ups it resets the downloads, and must leave none hanging.
+    resets_on: Trait = Trait.NONE
 
 
 @dataclass(frozen=True)

@@ -25,6 +25,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat undrain n1             put it back into service
         afloat rolling --label app …  restart or reboot one server after another
         afloat move web n2            hand the virtual IP or service web to n2
+        afloat drill                  prove that every standby can serve
         afloat pause db               pause failover while you work on a service
         afloat resume db              resume its failover
         afloat service db restart     restart the replicas and leader in safe order
@@ -57,7 +58,8 @@ package struct AfloatCommand: ParsableCommand {
       ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self, DNSCommand.self,
       CloudCommand.self,
       BGPCommand.self, DirectCommand.self,
-      TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
+      TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self, DrillCommand.self,
+      RiskTableCommand.self,
       PauseCommand.self, ResumeCommand.self, ServiceCommand.self, ServerCommand.self, SwitchCommand.self,
       InitCommand.self, ApplyCommand.self, ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
       ConfigCommand.self,

@@ -54,7 +54,7 @@ package struct DrainProgress {
   }
 
   private func ended(_ drain: APIDrain) -> String {
-    drain.ended.map { ", \($0) connection\($0 == 1 ? "" : "s") cut off at the deadline" } ?? ""
+    drain.ended.map { ", \($0) connection\($0 == 1 ? "" : "s") reset" } ?? ""
   }
 
   /// Goes back to the start of the block and clears it.

@@ -27,6 +27,9 @@ struct MoveCommand: ParsableCommand {
     help: "Move a service even to a site that is unhealthy for its DNS names, or a BGP VIP across a failing tunnel.")
   var force = false
 
+  @Flag(help: "Only run the preflight, and show what would happen.")
+  var check: Bool = false
+
   @OptionGroup var connection: ConnectionOptions
 
   /// A large database has to end in order.
@@ -34,6 +37,7 @@ struct MoveCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client(timeout: Self.timeout)
+    if check { return try preflight(client) }
     let response = try client.ask(Endpoints.move, APIMoveRequest(vip: name, to: node, force: force ? true : nil))
     let answer: APIMoveAnswer = try response.value()
     if connection.json { Terminal.write(connection.line(response.bytes)) } else { show(answer) }
@@ -42,13 +46,30 @@ struct MoveCommand: ParsableCommand {
     }
   }
 
+  private func preflight(_ client: AgentClient) throws {
+    struct Question: Codable {
+      var vip: String
+      var to: String
+      var force: Bool
+      var check: Bool = true
+    }
+    let response = try client.ask(
+      APIEndpoint<Question, Preflight>(post: Endpoints.move.path), Question(vip: name, to: node, force: force))
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
+    let found: Preflight = try response.value()
+    let lines: [String] =
+      ["\(name) would move to \(node)"] + found.steps.map { "  \($0)" } + found.warnings.map { "warning: \($0)" }
+    Terminal.write(lines.map { Words.printable($0) + "\n" }.joined())
+  }
+
   private func show(_ answer: APIMoveAnswer) {
     let from = answer.from.map { " from \($0)" } ?? ""
     let gap =
       answer.gapMilliseconds.map {
         ", \(Words.milliseconds($0)) without \(answer.service == nil ? "a holder" : "a leader")"
       } ?? ""
-    Terminal.write(Words.printable("\(answer.service ?? answer.vip) moved\(from) to \(answer.to)\(gap)") + "\n")
+    let reset = answer.reset.map { ", \($0) connection\($0 == 1 ? "" : "s") reset" } ?? ""
+    Terminal.write(Words.printable("\(answer.service ?? answer.vip) moved\(from) to \(answer.to)\(gap)\(reset)") + "\n")
     for warning in answer.warnings ?? [] { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
   }
 }

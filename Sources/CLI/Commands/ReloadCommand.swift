@@ -26,7 +26,7 @@ struct ReloadCommand: ParsableCommand {
   @Flag(help: "With --all: allow the members' files to differ.")
   var allowDifferent = false
 
-  @Flag(help: "Apply the file even if it has no listeners, or a pool in use loses its last server.")
+  @Flag(help: "Override the refusals of the preflight, such as a pool in use that loses its last server.")
   var force = false
 
   @OptionGroup var connection: ConnectionOptions

@@ -187,7 +187,7 @@ package struct APIMoveRequest: Codable, Equatable, Sendable {
   /// Or a service, which is meant where both have the name.
   package var vip: String
   package var to: String
-  /// Moves a service even to a site that serves fewer of its DNS names.
+  /// Overrides the risks of the preflight that allow it.
   package var force: Bool?
 
   package init(vip: String, to: String, force: Bool? = nil) {
@@ -205,7 +205,9 @@ package struct APIMoveAnswer: Codable, Equatable, Sendable {
   @OrNull package var gapMilliseconds: Double?
   /// Where it was a service that moved; the gap is then the time without a leader that answers.
   package var service: String?
-  /// Logical slots that the move could not keep; absent where there are none.
+  /// The connections that the old holder has reset; absent where there are none.
+  package var reset: Int?
+  /// Absent where there are none.
   package var warnings: [String]?
 
   package init(vip: String, from: String?, to: String, gapMilliseconds: Double?) {
@@ -216,7 +218,7 @@ package struct APIMoveAnswer: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case vip, from, to, service, warnings
+    case vip, from, to, service, warnings, reset
     case gapMilliseconds = "gap_ms"
   }
 }

@@ -51,6 +51,8 @@ extension VIPConfiguration {
   /// Steering leaves open connections on a standby, and so does a cloud's load balancer.
   package var keepsClientsOnStandbys: Bool { isOnEveryVoter || isServedByStandbys && reach?.probePort != nil }
 
+  /// A planned handover ends its open connections, whatever the members can do.
+  package var losesConnections: Bool { lease != nil || reach != nil && !keepsClientsOnStandbys }
   /// The agent decides whether this node is eligible.
   package var isConditional: Bool { !requires.isEmpty || !usesARP || steering != nil }
 

@@ -196,8 +196,8 @@ package struct Configuration: Equatable, Sendable {
   }
 
   /// The name of this node: `option` (--node), else `node:`, else the host's name or its part before the first dot.
-  /// Throws `NodeNameFault` if that is no member, or no name at all.
-  package func nodeName(option: String?, hostname: String) throws(NodeNameFault) -> NodeName {
+  /// A member whose host was renamed keeps its `former` name. Throws `NodeNameFault` if the result is no member, or no name at all.
+  package func nodeName(option: String?, hostname: String, former: NodeName? = nil) throws(NodeNameFault) -> NodeName {
     func checked(_ text: String, _ source: String) throws(NodeNameFault) -> NodeName {
       guard let name = NodeName(text) else { throw NodeNameFault(name: text, source: source, members: nil) }
       guard let cluster, !cluster.members.contains(where: { $0.name == name }) else { return name }
@@ -206,7 +206,10 @@ package struct Configuration: Equatable, Sendable {
     if let option { return try checked(option, "--node") }
     if let node { return try checked(node.text, "node:") }
     if let name = NodeName(hostname), cluster?.members.contains(where: { $0.name == name }) ?? true { return name }
-    return try checked(String(hostname.prefix { $0 != "." }), "the host's name")
+    do { return try checked(String(hostname.prefix { $0 != "." }), "the host's name") } catch {
+      guard let former, cluster?.members.contains(where: { $0.name == former }) == true else { throw error }
+      return former
+    }
   }
 
   /// Puts this member's own interfaces in the place of the cluster's, also for the VIPs, and keeps only its site's settings.

@@ -73,12 +73,12 @@ import Testing
 
   @Test func `the preflight of a move refuses a target that is dead or may not hold the VIP`() throws {
     var sources = try healthy()
-    let move = APIMoveRequest(vip: "web", to: "n2")
-    #expect(try Preflight(move, sources).steps == ["n1 hands VIP web to n2, which announces it"])
-    sources.view.elector!.vips[0].eligible = [n1]
-    #expect((try? Preflight(move, sources)) == nil)
-    sources.view.elector!.members[1] = member(n2, .dead)
-    #expect(throws: Refusal(.conflict, "web cannot be moved: n2 is dead")) { try Preflight(move, sources) }
+    func obstacle() -> String? { MoveAdvice.obstacle(toMoving: sources.view.elector!.vips[0], to: n2, sources.view) }
+#expect(obstacle() == nil)
+sources.view.elector!.vips[0].eligible = [n1]
+#expect(obstacle()?.contains("not eligible") == true)
+sources.view.elector!.members[1] = member(n2, .dead)
+#expect(obstacle() == "that node is not alive")
   }
 
   @Test func `a dead member degrades, and the verdict says what may still fail`() throws {

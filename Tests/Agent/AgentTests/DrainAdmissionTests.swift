@@ -1,5 +1,6 @@
 // Which drains are refused, in which words, and what they would take from pools.
 
+import APIModel
 import Agent
 import AgentKit
 import Control
@@ -13,6 +14,13 @@ private let drain = DrainIntent(reason: "", sinceUnixNanoseconds: 1, by: "root")
 private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true, true, true]) -> [DrainProgress.Member]
 {
   [n1, n2, n3].enumerated().map { .init(name: $1, alive: alive[$0], mayHold: mayHold[$0]) }
+}
+
+extension DrainAdmission {
+fileprivate func refusal(of node: NodeName) -> Refusal? {
+do { _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(risks(of: node)) } catch { return error }
+return nil
+}
 }
 
 @Suite struct `A request to drain` {

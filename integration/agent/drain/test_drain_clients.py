@@ -146,7 +146,7 @@ def test_a_forced_drain_resets_the_clients_that_are_left_behind_the_gate(stage):
     stranger.listen()
     session = cluster.lan.client.connect(cluster.vip, 22, timeout=5)
     accepted, _ = stranger.accept()
-    assert "6 connections cut off at the deadline" in force(other, holder.name)
+    assert "6 connections reset" in force(other, holder.name)
     assert all(is_reset(client) for client in clients)
     session.sendall(b"here")
     assert accepted.recv(4) == b"here"

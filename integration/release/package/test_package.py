@@ -24,12 +24,12 @@ def test_it_ships_the_schema_for_editors(package, tmp_path):
 def test_every_command_has_a_manual_page_and_completions(package, tmp_path):
     run("dpkg-deb", "--extract", package, tmp_path)
     help_ = json.loads(run(f"{executables()}/afloat", "--experimental-dump-help"))["command"]
-    commands = {one["commandName"] for one in help_["subcommands"]} - {"help"}
+    commands = {one["commandName"] for one in help_["subcommands"] if one["shouldDisplay"]} - {"help"}
     pages = {path.name for path in (tmp_path / "usr/share/man/man1").iterdir()}
     assert pages == {"afloat.1.gz"} | {f"afloat-{name}.1.gz" for name in commands}
     completions = tmp_path / "usr/share/bash-completion/completions/afloat"
     script = f"source {completions}; COMP_WORDS=(afloat dr); COMP_CWORD=1; COMP_LINE='afloat dr'; COMP_POINT=9; " \
         "_afloat afloat dr afloat; echo ${COMPREPLY[*]}"
-    assert run("bash", "-c", script).split() == ["drain"]
+    assert run("bash", "-c", script).split() == ["drain", "drill"]
     for name in ("usr/share/zsh/vendor-completions/_afloat", "usr/share/fish/vendor_completions.d/afloat.fish"):
         assert "undrain" in (tmp_path / name).read_text()

@@ -20,7 +20,6 @@ package struct APIEnvironment: RunningAgent {
   let others: (any OtherMembers)?
   let services: (any ServiceControl)?
   let registry: (any ServerRegistry)?
-  let cloud: (any CloudPreflight)?
   let activity = ActivityCollector()
   private let cluster: Cluster?
   private let board: ConfigurationBoard
@@ -40,9 +39,7 @@ package struct APIEnvironment: RunningAgent {
     self.plans = plans
     self.configurations = configurations
     self.overrides = overrides
-    cloud = parts.first(offering: (any CloudPreflight).self)
-    drains = CloudCheckedDrains(
-      base: parts.first(offering: (any DrainControl).self) ?? NoDrains(), cloud: cloud, controls: controls)
+    drains = parts.first(offering: (any DrainControl).self) ?? NoDrains()
     others = parts.first(offering: (any OtherMembers).self)
     services = parts.first(offering: (any ServiceControl).self)
     registry = parts.first(offering: (any ServerRegistry).self)
@@ -50,6 +47,10 @@ package struct APIEnvironment: RunningAgent {
 
   /// The one in force.
   package var configuration: Configuration { board.configuration }
+
+  package func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
+    try await PlannedMove(request, self).carryOut()
+  }
 
   package func sources() async -> APISources {
     var sources = APISources(

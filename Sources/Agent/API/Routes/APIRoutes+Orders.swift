@@ -1,4 +1,4 @@
-// The handlers that move VIPs and set servers.
+// The handlers that set servers and end drains.
 
 internal import APIModel
 internal import AgentKit
@@ -16,45 +16,6 @@ extension APIRoutes {
     return "no other server of pool \(pool.name) takes new clients"
   }
 
-  /// A move is carried out by the holder, wherever it was asked for.
-  static func move(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> APIMoveAnswer {
-    var answer: APIMoveAnswer
-    let sources = await environment.sources()
-    let usesOffers = sources.configuration.vips.contains { $0.name == request.vip && $0.usesOffers }
-    let earlier = sources.keptVIPs.filter { !usesOffers && $0.value.contains(request.vip) }.keys.map(\.text)
-    let mover = try mover(request, environment)
-    try Preflight.checkTunnel(for: request, sources)
-    let vip = environment.configuration.service(movedBy: request.vip).map(\.vip) ?? request.vip
-    if let vip, let cause = await environment.cloud?.objection(toMoving: [vip], to: request.to) {
-      throw Refusal(.conflict, cause)
-    }
-    switch mover {
-    case .service(let service, let services):
-      return try await services.move(service, request, await environment.sources())
-    case .holder(environment.node): answer = try await environment.controls.move(request)
-    case .holder(let holder):
-      guard let others = environment.others else { preconditionFailure("only members of a cluster hold VIPs") }
-      answer = try await others.forwardMove(request, to: holder)
-    }
-    answer.warnings = await environment.sources().network.closedPorts.first { $0.key.text == request.to }.map {
-      [$0.value]
-    }
-    // Without offers, a holder forwards segments only to its direct predecessor.
-    for node in earlier.sorted() where node != answer.to && node != answer.from && answer.from != answer.to {
-      answer.warnings = (answer.warnings ?? []) + ["connections that \(node) kept from an earlier move are reset"]
-    }
-    return answer
-  }
-
-  static func preflight(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> Preflight {
-    let (mover, sources) = (try mover(request, environment), await environment.sources())
-    guard case .service(let service, let services) = mover,
-      let shown = sources.services.first(where: { $0.name == service.name })
-    else { return try Preflight(request, sources) }
-    try Preflight.checkTarget(of: request, sources)
-    return try services.preflight(moving: shown, to: request.to)
-  }
-
   static func preflight(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> Preflight {
     let sources = await environment.sources()
     let known = [sources.node.text] + sources.members.map(\.name) + sources.drains.map(\.node)
@@ -64,39 +25,6 @@ extension APIRoutes {
       }
     }
     return Preflight(request, sources)
-  }
-
-  private enum Mover {
-    case service(ServiceConfiguration, any ServiceControl)
-    case holder(NodeName)
-  }
-
-  private static func mover(_ request: APIMoveRequest, _ environment: APIEnvironment) throws -> Mover {
-    let configuration = environment.configuration
-    let service = configuration.service(movedBy: request.vip)
-    guard service != nil || configuration.vips.contains(where: { $0.name == request.vip }) else {
-      let known = configuration.vips.map(\.name).joined(separator: ", ")
-      let services = configuration.services.map(\.name).joined(separator: ", ")
-      throw Refusal(
-        .notFound,
-        "there is no VIP \(services.isEmpty ? "" : "or service ")\(request.vip)"
-          + "\(known.isEmpty ? "" : " (VIPs are \(known)\(services.isEmpty ? "" : "; services are \(services)"))")")
-    }
-    let members = configuration.cluster?.members ?? []
-    guard members.contains(where: { $0.name.text == request.to }) else {
-      let known = members.map(\.name.text).joined(separator: ", ")
-      throw Refusal(.notFound, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
-    }
-    if let service, let services = environment.services { return .service(service, services) }
-    guard let elector = environment.controls.view.elector else {
-      throw Refusal(
-        .unavailable, "the elector of this node is not running, so the holder of \(request.vip) is not known")
-    }
-    guard let holder = elector.vips.first(where: { $0.name == request.vip })?.holder else {
-      throw Refusal(.conflict, "\(request.vip) has no holder, so there is nothing to move; see afloat status")
-    }
-    if holder.text == request.to { throw Refusal(.conflict, "\(request.to) already holds \(request.vip)") }
-    return .holder(holder)
   }
 
   static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
@@ -130,12 +58,5 @@ extension APIRoutes {
     guard request.weight.map({ (-1...1_000).contains($0) }) ?? true else {
       throw Refusal(.invalid, "weight must be 0 to 1000, or -1 for the configured weight")
     }
-  }
-}
-
-extension Configuration {
-  /// The service of that name, or the one that the VIP of that name follows.
-  fileprivate func service(movedBy name: String) -> ServiceConfiguration? {
-    services.first { $0.name == name } ?? services.first { $0.vip == name }
   }
 }

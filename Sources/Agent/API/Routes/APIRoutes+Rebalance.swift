@@ -29,7 +29,7 @@ extension APIRoutes {
       }
       guard status()?.holder != node.name else { continue }
       do {
-        _ = try await move(APIMoveRequest(vip: vip.name, to: answer.node), environment)
+        _ = try await environment.move(APIMoveRequest(vip: vip.name, to: answer.node))
         answer.moved = (answer.moved ?? []) + [vip.name]
       } catch {
         // A failback may have come first.

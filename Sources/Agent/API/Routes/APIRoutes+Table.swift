@@ -52,7 +52,8 @@ extension APIRoutes {
 
   private static func addOrders(to table: RouteList, _ agent: APIEnvironment) {
     table.post(
-      Endpoints.move, { request, _ in try await move(request, agent) }, preflight: { try await preflight($0, agent) })
+      Endpoints.move, { request, _ in try await agent.move(request) },
+      preflight: { try await PlannedMove($0, agent).preflight })
     table.post(
       Endpoints.switchRoute, { request, _ in try await switchRoute(request, agent) },
       preflight: { try await preflight($0, agent) })

@@ -1,6 +1,7 @@
 // Pools that a reload would leave without a server while clients use them. More often than not a label is mistyped,
 // or the file is cut short.
 
+internal import APIModel
 package import AgentKit
 package import Control
 internal import Primitives
@@ -59,12 +60,7 @@ package struct EmptiedPools {
     }
   }
 
-  package var refusal: Refusal? {
-    emptied.isEmpty
-      ? nil
-      : Refusal(
-        .conflict, "\(emptied.shortList) (\(remedy), or override with \(Reload.override))", override: Reload.override)
-  }
+  package var risks: [Risk] { emptied.map { Risk(.poolEmptied, $0, remedy: remedy) } }
 }
 
 extension PoolConfiguration {

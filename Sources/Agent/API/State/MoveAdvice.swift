@@ -1,10 +1,26 @@
 // Why a member does not take a VIP that an operator wants to move there, as far as this node can see, and what to do about it.
 
-internal import AgentKit
+package import AgentKit
 package import Control
 package import Primitives
 
 package enum MoveAdvice {
+  /// The reason for which the holder's elector would refuse, as far as this node can see.
+  package static func obstacle(toMoving vip: VIPStatus, to target: NodeName, _ view: NodeView) -> String? {
+    guard let member: MemberStatus = view.elector?.members.first(where: { $0.name == target }), member.state != .dead
+    else { return "that node is not alive" }
+    if view.links.contains(where: { !$0.isHeard && Set([$0.hearer, $0.other]) == [target, vip.holder ?? target] }) {
+      return "that node and the holder do not receive each other's heartbeats"
+    }
+    if member.draining { return "that node is drained (run afloat undrain first)" }
+    if !vip.eligible.contains(target) {
+      return "that node is not eligible now (run `afloat vips` on that node to see why)"
+    }
+    guard vip.otherAddresses.contains(target) != vip.otherAddresses.contains(vip.holder ?? target) else { return nil }
+    return
+      "that node's configuration gives the VIP different addresses: make the files match and reload (`afloat status` shows the difference)"
+  }
+
   /// `why`: the elector's own words.
   package static func words(
     _ vip: String, to target: NodeName, why: String, _ status: ElectorStatus?, _ members: [MemberConfiguration]

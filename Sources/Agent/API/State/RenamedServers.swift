@@ -1,12 +1,13 @@
 // An override belongs to the names of a pool and a server. So a rename would send clients to a server that is out of service.
 
+internal import APIModel
 package import AgentKit
 package import Control
 internal import Primitives
 package import Settings
 
 package struct RenamedServers {
-  package private(set) var warnings: [String] = []
+  private var warnings: [String] = []
 
   package init(from before: Configuration, to after: Configuration, orders: [ServerOrder]) {
     func server(_ pool: String, _ name: String, in one: Configuration) -> ServerConfiguration? {
@@ -28,11 +29,5 @@ package struct RenamedServers {
     }
   }
 
-  package var refusal: Refusal? {
-    warnings.first.map {
-      Refusal(
-        .conflict, $0, advice: "rename it after its maintenance, or override with \(Reload.override)",
-        override: Reload.override)
-    }
-  }
+  package var risks: [Risk] { warnings.map { Risk(.overrideLost, $0, remedy: "rename it after its maintenance") } }
 }

@@ -1,6 +1,7 @@
 // What is said of switches, and of orders to servers, that the configuration in force has no place for, and of what a reload
 // does to them: a route must not change its pool, nor a server come back in maintenance, without a word.
 
+internal import APIModel
 package import AgentKit
 package import Control
 package import Settings
@@ -52,8 +53,7 @@ package enum SwitchNotes {
   }
 
   /// A switch belongs to the names of a route and a pool, so a rename would send its clients back to the configured pool.
-  package static func refusalOfRenames(_ switches: [RouteSwitch], _ before: Configuration, _ after: Configuration)
-    -> Refusal?
+  package static func riskOfRenames(_ switches: [RouteSwitch], _ before: Configuration, _ after: Configuration) -> Risk?
   {
     func pools(_ shares: [PoolShare]?) -> Set<String> { Set((shares ?? []).filter { $0.weight > 0 }.map(\.pool)) }
     let newPools = Set(after.pools.map(\.name)).subtracting(before.pools.map(\.name))
@@ -76,11 +76,10 @@ package enum SwitchNotes {
         default: false
         }
       guard isRenamed else { continue }
-      return Refusal(
-        .conflict,
+      return Risk(
+        .overrideLost,
         "route \(change.route) is switched to pool \(change.target), and a new name for its listener, route or pool would end that switch",
-        advice: "make that pool the route's configured one first, or override with \(Reload.override)",
-        override: Reload.override)
+        remedy: "make that pool the route's configured one first")
     }
     return nil
   }

@@ -3,7 +3,6 @@
 package import APIModel
 package import AgentKit
 internal import Control
-internal import Fitness
 internal import Intents
 internal import Kernel
 package import Primitives
@@ -12,6 +11,8 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   nonisolated let view: DrainView
   private let services: (any ServiceControl)?
   private let tracker: DrainTracker
+  /// The preflight asks these.
+  let parts: [any AgentPart]
   private let startedAt = Clock.monotonic
   var drainTurn = DrainTurn()
   /// The drains that wait behind the one being decided here; nil while none is.
@@ -19,7 +20,8 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
 
   package nonisolated var cluster: Cluster { view.cluster }
 
-  init(_ view: DrainView, services: (any ServiceControl)?, tracker: DrainTracker) {
+  init(_ view: DrainView, services: (any ServiceControl)?, tracker: DrainTracker, parts: [any AgentPart]) {
+    self.parts = parts
     self.view = view
     self.services = services
     self.tracker = tracker
@@ -30,9 +32,10 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   /// `origin`: the node on which it was typed.
   func decideDrain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
     let node = try member(request.node)
+    let warnings =
+      view.all[node] == nil ? try await admitDrain(of: node, from: origin, isForced: request.force == true) : []
     let existing = view.all[node]
     let intent = try makeIntent(request, node: node, existing: existing, origin: origin)
-    if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
     var steps = existing == nil ? [] : ["\(node) has already been draining since \(time(existing))"]
     if intent == existing, isForeign(intent, to: origin) {
       steps.append("the drain by \(Self.author(of: intent)) was not changed: only a core member can change it")
@@ -44,109 +47,34 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       let when = intent.untilReboot ? "after a reboot" : "once the node is healthy"
       steps.append("this drain ends by itself \(when) (to keep \(node) drained, drain it again with a new --reason)")
     }
-    steps += expectedSteps(of: node, for: origin)
+    steps += expectedSteps(of: node, for: origin) + warnings.map { "warning: \($0)" }
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
     if intent != existing { steps += recorded(missing: try await record(drain: intent, of: node)) }
     return APIDrainAnswer(node: node.text, recorded: true, steps: steps, drain: view.drains(only: node).first)
   }
 
-  func admitDrain(of node: NodeName, from origin: NodeName) throws {
-    if let phase = controls.view.adoption?.phase, phase != .adopted, !view.isServer(node) {
-      throw Refusal(
-        .conflict, "cannot drain \(node): keepalived still manages its VIPs (first run afloat adopt keepalived)")
+  /// Returns warnings. Nothing suspends between the count of the drains and the return, so two requests cannot both pass the limit.
+  @discardableResult
+  func admitDrain(of node: NodeName, from origin: NodeName, isForced: Bool = false) async throws -> [String] {
+    var judge: RiskJudge = RiskJudge(.drain, isForced: isForced, subject: "cannot drain \(node)")
+    judge.isOnServer = view.isServer(origin)
+    if let registry = view.registry, registry.isServer(node) {
+      return try judge.judge(registry.risks(ofDrain: node, from: origin))
     }
-    let refusal =
-      view.isServer(node) ? view.registry?.refusal(ofDrain: node, from: origin) : refusal(ofMember: node, from: origin)
-    if let refusal { throw refusal }
-  }
-
-  private func refusal(ofMember node: NodeName, from origin: NodeName) -> Refusal? {
+    var risks: [Risk] = await parts.risks(of: .departure(node))
     var admission = DrainAdmission(
       members: members, drains: intents.drains, maximumDraining: plan.maximumDraining,
       losses: view.losses(of: node, for: origin))
     admission.brokenLinks = Set(cluster.state.networkFaults.links.map { Set($0.nodes) })
-    admission.strictServices = services?.strictServices ?? [:]
     if !plan.services.isEmpty || plan.cluster.vips.contains(where: { $0.lease != nil }) {
       admission.voters = plan.cluster.members.filter { $0.role != .observer }.map(\.name)
     }
-    return admission.refusal(of: node) ?? blockedSuccessor(of: node)
-  }
-
-  private func brokenTunnel(of vip: String, at next: NodeName) -> String? {
-    cluster.state.brokenTunnels[vip]?[next].map {
-      "the tunnel between it and \($0) fails, so open connections would be reset"
+    risks = admission.risks(of: node) + risks
+    if controls.view.adoption?.phase ?? .adopted != .adopted {
+      risks.insert(
+        Risk(.noSuccessor, "keepalived still manages its VIPs", remedy: "first run afloat adopt keepalived"), at: 0)
     }
-  }
-
-  /// A member behind a closed firewall is the last resort of a VIP, and a candidate like any other where the VIP requires nothing.
-  private func blockedSuccessor(of node: NodeName) -> Refusal? {
-    let others = freshReports.filter { $0.key != node && intents.drains[$0.key] == nil }.sorted { $0.key < $1.key }
-    for service in freshReports[node]?.services ?? [] {
-      let barred = plan.services.first { $0.name == service.name }?.postgresql.neverPromoted ?? []
-      let heirs: [NodeName] = others.map(\.key).filter { !barred.contains($0) }
-      let views = others.filter { !barred.contains($0.key) }.flatMap { $0.value.services ?? [] }
-      guard let words = service.outage(afterHandoverTo: views) ?? lostClients(of: service.name, after: node, to: heirs)
-      else { continue }
-      return Refusal(ofDrain: node, words, advice: "fix that first, or override with \(Refusal.drainOverride)")
-    }
-    if let words = freshReports[node]?.siteDuties?.refusal {
-      return Refusal(ofDrain: node, words, advice: "with \(Refusal.drainOverride), the drain waits for these names")
-    }
-    let closedPorts = cluster.state.networkFaults.closedPorts
-    for vip in controls.view.elector?.vips ?? []
-    where vip.holder == node && !plan.services.contains(where: { $0.vip == vip.name }) {
-      let prefer = plan.cluster.vips.first { $0.name == vip.name }?.prefer
-      func rank(_ name: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: name, prefer: prefer) }
-      let eligible = vip.eligible.filter { $0 != node }
-      let isRouted = plan.cluster.vips.contains { $0.name == vip.name && !$0.usesARP }
-      if eligible.isEmpty, isRouted || plan.strictVIPs.contains(vip.name) {
-        return Refusal(
-          ofDrain: node,
-          "no other node is eligible for VIP \(vip.name), which \(isRouted ? "a cloud or BGP moves" : "has a strict requirement")",
-          advice: "run afloat explain vip \(vip.name) for the cause, or override with \(Refusal.drainOverride)")
-      }
-      var faults: [NodeName: String] = closedPorts
-      for (member, grades) in controls.view.elector?.grades(for: vip) ?? [] where grades.isBeaten {
-        if let fault = grades.bad.pathFault { faults[member] = "\(member) \(fault.predicate)" }
-        if grades.bad.contains(.pools) { faults[member] = faults[member] ?? unreachedPool(of: member, unlike: node) }
-      }
-      let others = eligible.isEmpty ? faults.keys.filter { $0 != node } : eligible
-      guard let next = others.max(by: { rank($0) < rank($1) }),
-        let words = faults[next] ?? unreachedPool(of: next, unlike: node)
-          ?? brokenTunnel(of: vip.name, at: next)
-      else { continue }
-      return Refusal(
-        ofDrain: node, "VIP \(vip.name) would go to \(next), but \(words)",
-        advice: "fix that or move the VIP first, or override with \(Refusal.drainOverride)")
-    }
-    return nil
-  }
-
-  /// Set if `leader` beats every voter that could follow it.
-  private func lostClients(of service: String, after leader: NodeName, to heirs: [NodeName]) -> String? {
-    let name: String? = plan.services.first { $0.name == service }?.vip
-    guard plan.paths == .act, let elector: ElectorStatus = controls.view.elector,
-      let vip: VIPStatus = elector.vips.first(where: { $0.name == name && $0.holder == leader })
-    else { return nil }
-    let grades: [NodeName: Grades] = elector.grades(for: vip).reduce(into: [:]) { $0[$1.member] = $1.grades }
-    let voters: [NodeName] = plan.cluster.members.filter { $0.role == .voter && heirs.contains($0.name) }.map(\.name)
-    guard voters.allSatisfy({ ServiceFitness.beats(grades[leader] ?? Grades(), grades[$0] ?? Grades()) }),
-      let first: NodeName = voters.first, let fault = grades[first]?.bad.pathFault
-    else { return nil }
-    return "service \(service) would lose its clients, because \(first) \(fault.predicate)"
-  }
-
-  /// Counts at once, whereas a fault in the status has to last first.
-  private func unreachedPool(of next: NodeName, unlike holder: NodeName) -> String? {
-    guard let balancer = plan.balancer, let live = freshReports[holder]?.network?.serving?.livePools else { return nil }
-    let used = balancer.poolsInUse(DrainOrders.switches(intents))
-    let dead = freshReports[next]?.network?.serving?.deadPools ?? []
-    // Servers at a loopback address may run on the holder alone.
-    let shared = balancer.pools.filter {
-      $0.ofService == nil && !$0.servers.contains { $0.endpoint.address.isLoopback }
-    }
-    return shared.first { used.contains($0.name) && live.contains($0.name) && dead.contains($0.name) }
-      .map { "\(next) cannot reach any server of pool \($0.name)" }
+    return try judge.judge(risks)
   }
 
   package func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer {
@@ -260,11 +188,6 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     var steps: [String] = []
     for vip in controls.view.elector?.vips ?? [] where vip.holder == node {
       steps.append("\(node) hands VIP \(vip.name) over")
-      if plan.cluster.vips.contains(where: { $0.name == vip.name && $0.usesOffers }) { continue }
-      for earlier in freshReports.filter({ $0.key != node && $0.value.vipsKept?.contains(vip.name) == true }).keys {
-        steps.append(
-          "warning: connections that \(earlier) kept from an earlier move are reset, unless the VIP returns there")
-      }
     }
     steps += plan.services.filter { services?.leader(of: $0.name) == node }.map {
       "\(node) hands service \($0.name) over"

@@ -40,6 +40,9 @@ actor DrainTracker: AgentPart, ClusterReading {
   var formerMembersSince: [NodeName: Instant] = [:]
   let startedAt = Clock.monotonic
   var ending = EndingOfConnections()
+  private var requests: RequestWait
+  private var isStopping: Bool = false
+  private var resetCountSeen: Int = 0
   nonisolated let resetting = DispatchQueue(label: "resets")
 
   nonisolated var cluster: Cluster { view.cluster }
@@ -49,6 +52,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     let (controls, plan) = (view.controls, view.plan)
     self.view = view
     self.services = services
+    requests = RequestWait(view.cluster)
     boot = DrainBoot(directory: directory)
     Self.endDrainUntilReboot(plan.node, view.cluster.overrides, controls, boot)
     let intents = view.intents
@@ -69,6 +73,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     cluster.update { $0.drainClock.follow(drains, now: now) }
     sendOrders(intents, drains, zone: zone, now)
     noteChanges(drains)
+    followHandovers(drains[plan.node], now)
     endWhatIsLeft(drains, now)
     endDrainsOfFormerMembers(intents, now)
     let seen = controls.view
@@ -84,6 +89,31 @@ actor DrainTracker: AgentPart, ClusterReading {
     step.report.ended = ended.isEmpty ? nil : ended
     guard let drain = ofMembers[plan.node] else { return }
     countClients(into: &step.report, isForced: !cluster.drainClock.forced([plan.node: drain], now: now).isEmpty)
+  }
+
+  func prepareStop() async -> Bool {
+    let deadline: Instant = Clock.monotonic + plan.stopTimeout
+    isStopping = true
+    requests.begin()
+    if requests.isWaiting { controls.extendStop(by: plan.stopTimeout) }
+    while requests.isWaiting, Clock.monotonic < deadline, (try? await Task.sleep(for: .milliseconds(50))) != nil {
+      requests.poll()
+    }
+    requests.end()
+    return true
+  }
+
+  /// `drain` is this node's own.
+  private func followHandovers(_ drain: DrainIntent?, _ now: Instant) {
+    let total: Int = controls.view.elector?.resetCount ?? 0
+    let new: Int = total - exchange(&resetCountSeen, with: total)
+    if new > 0, drain != nil { ending.counts[plan.node.text, default: 0] += new }
+    guard requests.isWaiting, !isStopping else { return }
+    // A WebSocket never ends, so a drain without a deadline has a limit too.
+    let span: TimeSpan = drain?.span ?? plan.drainTimeout
+    let isLate: Bool =
+      cluster.drainClock.elapsed(of: plan.node, now: now) >= span - min(span / 2, RequestWait.longestHandover)
+    if drain == nil || isLate { requests.end() } else { requests.poll() }
   }
 
   func receive(_ event: PeerEvent) { if case .report = event.kind { noteDrained() } }
@@ -126,6 +156,7 @@ actor DrainTracker: AgentPart, ClusterReading {
   private func noteChanges(_ drains: [NodeName: DrainIntent]) {
     guard drains != drainsSeen else { return }
     let before = exchange(&drainsSeen, with: drains)
+    if drains[plan.node] != nil, before[plan.node] == nil, !isStopping { requests.begin() }
     controls.setDraining(drains[plan.node] != nil)
     if let drain = drains[plan.node] { Self.note(drain, boot, controls) }
     for (node, drain) in drains.sorted(by: { $0.key < $1.key }) where before[node] == nil {

@@ -46,6 +46,14 @@ extension DrainController {
   private static let answerTime = Duration.seconds(1)
 
   package func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
+    // A cloud may take longer to respond than a turn lasts.
+    if request.force != true, let node = NodeName(request.node ?? origin.text) {
+      let held = (controls.view.elector?.vips ?? []).filter { $0.holder == node }.map(\.name)
+      if !held.isEmpty {
+        _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(
+          await parts.risks(of: .rerouting(held, to: nil)))
+      }
+    }
     // A drain that is only checked, or forced, or recorded already, needs no turn.
     let node = request.node.flatMap { NodeName($0) }
     let isThere = node.map { view.all[$0] != nil } ?? false
@@ -59,7 +67,7 @@ extension DrainController {
     defer { leaveDrainQueue() }
     while true {
       // Hundreds of servers may ask at once. Most are refused here, and do not compete for the turn.
-      if let node, view.isServer(node), view.all[node] == nil { try admitDrain(of: node, from: origin) }
+      if let node, view.isServer(node), view.all[node] == nil { try await admitDrain(of: node, from: origin) }
       guard Clock.monotonic < deadline else {
         throw Refusal(.unavailable, "timed out waiting for another drain request to be processed: try again")
       }

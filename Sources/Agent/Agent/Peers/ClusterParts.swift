@@ -20,15 +20,18 @@ package struct ClusterParts: Sendable {
     let voters = VotersPart(cluster, services: services, directory: directory)
     let tracker = DrainTracker(view, services: services, directory: directory)
     self.cluster = cluster
-    drains = DrainController(view, services: services, tracker: tracker)
+    let handovers = HandoverRisks(cluster: cluster)
+    drains = DrainController(view, services: services, tracker: tracker, parts: features + [handovers])
     monitor = NetworkMonitor(cluster, isFallback: isFallback)
     let core: [any AgentPart] = [
       cluster.overrides, voters, monitor, PeerRequests(cluster: cluster, events: events), ConditionRelay(cluster),
+      handovers,
     ]
     // A report that names a drain promises that every feature has heard of it, so the tracker comes last.
     let stepping = core + features + [drains, tracker]
     reportLoop = ReportLoop(cluster, parts: stepping, tracker: tracker)
-    parts = stepping + [reportLoop]
+    // The last part stops first, so a drill returns its VIP while everything still runs.
+    parts = stepping + [reportLoop, DrillController(cluster)]
   }
 
   /// Until the task is cancelled. `receivers` hear the peers besides `parts`. The caller closes the channel after the parts' stop.

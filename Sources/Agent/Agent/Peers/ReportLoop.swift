@@ -76,7 +76,6 @@ actor ReportLoop: AgentPart, ClusterReading {
     let (skews, node) = (cluster.state.clockSkews, sources.node)
     sources.conditions += peers.link.conditions + skews.conditions
     sources.clocksAhead = skews.ahead
-    sources.keptVIPs = freshReports.compactMapValues(\.vipsKept)
     sources.electorsRunElsewhere = freshReports.contains { $0.key != node && $0.value.vipsHeld != nil }
   }
 }

@@ -2,13 +2,14 @@
 
 internal import AgentKit
 internal import Control
+internal import Kernel
 
 /// What cannot change while the agent runs.
 enum ReloadObstacles {
   /// Members that differ in these keys do not hear each other, so each group would hold the VIPs.
   static func restart(from plan: SupervisorPlan, to next: SupervisorPlan) -> String {
     guard let before = plan.elector, let after = next.elector, before.members.count > 1,
-      (before.clusterName, before.transport, before.group) != (after.clusterName, after.transport, after.group)
+      (before.clusterName, before.group) != (after.clusterName, after.group)
     else { return "this needs a restart of the agent, one node at a time" }
     return
       "this needs a restart of all agents together: stop them all before you start one, or two nodes will hold each VIP"
@@ -24,7 +25,13 @@ enum ReloadObstacles {
     if let before = plan.elector, let after = next.elector {
       compare("cluster.name", before.clusterName, after.clusterName)
       compare("cluster.interface", before.interfaces, after.interfaces)
-      compare("cluster.transport", before.transport, after.transport)
+      // Unicast from a loopback or dummy interface has a socket of another kind.
+      if before.transport != after.transport,
+        (try? NetlinkConnection().links())?.contains(where: { $0.isAddressOnly && before.interfaces.contains($0.name) })
+          != false
+      {
+        compare("cluster.transport", before.transport, after.transport)
+      }
       compare("cluster.group", before.group, after.group)
       let own = { (elector: ElectorConfiguration) in elector.members.first { $0.name == elector.node }?.addresses }
       if let old = own(before), let new = own(after) { compare("this node's address", old, new) }

@@ -32,7 +32,9 @@ extension Reloader {
       of: sources.configuration, file: options.configurationFile, read: ConfigurationFiles.read
     ).map { Condition(.degraded, .startWouldFail, node, "the agent would fail at its next start: \($0)") }
     if sources.configuration.cluster?.members.contains(where: { $0.name == sources.node }) == true,
-      (try? sources.configuration.nodeName(option: options.node, hostname: Host.name)) != sources.node
+      (try? sources.configuration.nodeName(option: options.node, hostname: Host.name)) != sources.node,
+      (try? sources.configuration.nodeName(
+        option: options.node, hostname: Host.name, former: StoredName(in: options.stateDirectory).name)) != sources.node
     {
       sources.conditions.append(
         Condition(

@@ -78,7 +78,9 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     }
     let outcome: ReloadOutcome
     do {
-      let terms = ReloadTerms(request.check == true ? .check : .keep, isForced: request.force == true, by: request.by)
+      let terms = ReloadTerms(
+        request.check == true ? .check : .keep, judge: RiskJudge(.reload, isForced: request.force == true),
+        by: request.by)
       outcome = try await take(try contents(), terms)
       if case .needsRestart(let refusal) = outcome { throw refusal }
     } catch let refusal as Refusal {
@@ -123,15 +125,15 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
 
   private func take(_ file: FileContents, _ terms: ReloadTerms) async throws -> ReloadOutcome {
     var (reload, restart) = try read(file, others: terms.files)
-    (reload.isCheck, reload.isForced) = (terms.mode == .check || restart != nil, terms.isForced)
-    if let restart = restart.take() {
-      _ = try await prepareParts(&reload)
-      try terms.examine?(reload)
-      return .needsRestart(restart)
+    reload.isCheck = terms.mode == .check || restart != nil
+    let risks = restart == nil ? try await compare(&reload) : []
+    if let judge = terms.judge {
+      let warnings = try judge.judge(await risks + self.risks(of: reload, judge))
+      reload.warnings += warnings.filter { !reload.warnings.contains($0) }
     }
-    try await compare(&reload)
     let prepared = try await prepareParts(&reload)
-    try terms.examine?(reload)
+    reload.warnings += try terms.judge?.judge(terms.examine?(reload) ?? []) ?? []
+    if let restart = restart.take() { return .needsRestart(restart) }
     let (configuration, next) = (reload.configuration, reload.plan)
     var answer = APIReloadAnswer(
       applied: false, changes: reload.changes, warnings: reload.warnings,
@@ -180,7 +182,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     try refusing {
       let path = options.configurationFile
       var loaded = try ConfigurationFiles.load(path, text: file, others: others)
-      let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
+      let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name, former: plan.node)
       loaded.configuration.localize(for: node)
       try loaded.configuration.refuseUnusable(file: path, program: Files.faultOfProgram, group: Files.faultOfGroup)
       var next = try SupervisorPlan(loaded, node: node, directories: directories)
@@ -204,16 +206,29 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     }
   }
 
-  /// Lists the changes, and refuses those that would undo an operator's switch or empty a pool.
-  private func compare(_ reload: inout Reload) async throws {
+  private func risks(of reload: Reload, _ judge: RiskJudge) async -> [Risk] {
+    let own: [Risk] = await parts.risks(of: .load(reload))
+    guard judge.command == .reload, !reload.needsRestart else { return own }
+    var change: ConfigurationChange = ConfigurationChange(from: reload.before, to: reload.configuration)
+    change.keys = reload.plan.elector?.keys
+    // A member that has reloaded first may already have the new addresses.
+    let members: [MemberStatus] = supervisor.view.elector?.members ?? []
+    if !judge.isForced,
+      Set(members.filter { $0.state != .dead }.compactMap(\.configurationDigest)) == [reload.before.digest]
+    {
+      change.probedVIPs = reload.plan.elector?.vips ?? []
+    }
+    return await own + parts.risks(of: .configuration(change))
+  }
+
+  /// Lists the changes. Returns the risks for pools and for the operators' overrides.
+  private func compare(_ reload: inout Reload) async throws -> [Risk] {
     let (before, after, next) = (reload.before, reload.configuration, reload.plan)
     let (switches, orders) = await (overrides.switches(), overrides.serverOrders())
     let obstacles = SwitchNotes.obstacles(switches, before, after)
     guard obstacles.isEmpty else { throw Refusal(.conflict, obstacles.joined(separator: "; ")) }
     let emptied = EmptiedPools(from: before, to: after, switches: switches, orders: orders)
     let renamed = RenamedServers(from: before, to: after, orders: orders)
-    if !reload.isForced, let outage = emptied.refusal ?? renamed.refusal { throw outage }
-    if !reload.isForced, let refusal = SwitchNotes.refusalOfRenames(switches, before, after) { throw refusal }
     var asWritten = before
     asWritten.pools = written
     reload.changes = asWritten.changes(to: reload.loaded.configuration)
@@ -225,7 +240,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     let inUse = Set(switches.applied(to: after.listeners, after.pools).flatMap(\.pools))
     reload.warnings = after.warnings(besides: inUse) + after.bindWarnings(NetlinkConnection.ownAddresses())
     reload.warnings += after.networkWarnings(NetlinkConnection.ownNetworks())
-    reload.warnings += SwitchNotes.warnings(switches, after) + emptied.warnings + renamed.warnings
+    reload.warnings += SwitchNotes.warnings(switches, after) + emptied.warnings
+    return emptied.risks + renamed.risks + [SwitchNotes.riskOfRenames(switches, before, after)].compactMap(\.self)
   }
 
   private func prepareParts(_ reload: inout Reload) async throws -> [PreparedReload] {
@@ -313,9 +329,12 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
         .conflict, "\(options.configurationFile) is rolled back, but not applied yet: \(restart)",
         lines: try rollback.write())
     }
-    let warnings = try rollback.write()
+    let warnings = try rollback.write() + self.warnings(ofRestoring: rollback.text.bytes)
     let outcome: ReloadOutcome
-    do { outcome = try await take(rollback.text, ReloadTerms(.keep, by: request.by)) } catch {
+    do {
+      outcome = try await take(
+        rollback.text, ReloadTerms(.keep, judge: RiskJudge(.reload, isForced: true), by: request.by))
+    } catch {
       try rollback.undo()
       throw error
     }

@@ -121,6 +121,7 @@ struct Assembly {
   func run() async throws {
     let (events, node) = (context.events, file.node.text)
     try directories.notePorts(shut: false)
+    if member != nil { StoredName(in: directories.state).store(file.node) }
     await noteFile()
     await network.serve(agent, file.loaded)
     for part in agent.parts { part.start(agent) }

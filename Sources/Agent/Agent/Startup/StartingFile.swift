@@ -39,7 +39,8 @@ struct StartingFile {
     let path = options.configurationFile
     contents = isBare ? nil : text ?? (try? ConfigurationFiles.read(path))
     var loaded = isBare ? .ofBareServer : try ConfigurationFiles.load(path, text: contents, mayLackPages: true)
-    node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
+    node = try loaded.configuration.nodeName(
+      option: options.node, hostname: Host.name, former: StoredName(in: options.stateDirectory).name)
     loaded.configuration.localize(for: node)
     self.loaded = loaded
   }
@@ -61,7 +62,7 @@ struct StartingFile {
       try accepted.review(for: .pools, options, features).pools, review.pools
     )
     let emptied = EmptiedPools(from: filledBefore, to: filledAfter, switches: [], orders: [], isStart: true)
-    return found + review.errors + [emptied.refusal?.description].compactMap(\.self)
+    return found + review.errors + emptied.risks.map { "\($0.cause) (\($0.remedy))" }
   }
 
   func review(for purpose: FileReview.Purpose, _ options: AgentOptions, _ features: [any Feature.Type]) throws

@@ -16,6 +16,7 @@ struct PendingMove {
   let deadline = Clock.monotonic + PendingMove.patience
   /// When this node let go, on the wall clock of the elector's reports.
   var releasedUnixNanoseconds: Int64?
+  var resetCount: Int?
 
   init(request: APIMoveRequest, reply: CheckedContinuation<APIMoveAnswer, any Error>) {
     self.request = request
@@ -25,10 +26,11 @@ struct PendingMove {
   func refuse(_ why: String, kind: Refusal.Kind = .conflict) { reply.resume(throwing: Refusal(kind, why)) }
 
   func succeed(from: NodeName, gapNanoseconds: Int64?) {
-    reply.resume(
-      returning: APIMoveAnswer(
-        vip: request.vip, from: from.text, to: request.to,
-        gapMilliseconds: gapNanoseconds.map { Double($0 / 1_000) / 1_000 }))
+    var answer = APIMoveAnswer(
+      vip: request.vip, from: from.text, to: request.to,
+      gapMilliseconds: gapNanoseconds.map { Double($0 / 1_000) / 1_000 })
+    answer.reset = resetCount
+    reply.resume(returning: answer)
   }
 }
 
@@ -58,6 +60,7 @@ struct PendingMoves {
     guard moves[event.subject] != nil else { return }
     switch event.kind {
     case .vipLost: moves[event.subject]?.releasedUnixNanoseconds = event.unixNanoseconds
+    case .connectionsEnded: moves[event.subject]?.resetCount = event.count
     case .handoverDone:
       moves.removeValue(forKey: event.subject)?.succeed(from: node, gapNanoseconds: event.steps["swap"])
     default: break

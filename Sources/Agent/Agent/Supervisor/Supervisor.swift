@@ -159,6 +159,12 @@ package final class Supervisor: ChildControls {
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
+  package func deferDrain(of vips: [VIPConfiguration]) {
+    post(.pulse(.deferDrain(vips.map(\.name))))
+    endKeepAlive(at: vips.flatMap(\.addresses).map(\.address), for: "drain")
+  }
+  /// The other steps keep systemd's usual 90 s.
+  package func extendStop(by time: TimeSpan) { manager.stopping(within: time + .seconds(90)) }
   package func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source) { post(.facts(facts, source)) }
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) { post(.otherAddresses(addresses)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }

@@ -255,7 +255,7 @@ extension SupervisorLoop {
       switch event.kind {
       case .memberSuspect: .debug
       case .memberDead, .vipAddressFailed, .pathLost, .warning: .warning
-      case .vipGained, .vipLost, .memberAlive, .pathBack, .handoverDone: .info
+      case .vipGained, .vipLost, .memberAlive, .pathBack, .handoverDone, .connectionsEnded: .info
       }
     // Suspicions come and go with the host's load: seen in `members`, not worth a line on the disk.
     if event.kind == .memberSuspect { return logger.debug("suspect \(event.subject): \(event.cause)") }

@@ -10,6 +10,7 @@ package struct ClusterPlan: Equatable, Sendable {
   package var balancer: BalancerConfiguration?
   /// Drains without a deadline of their own.
   package var drainTimeout: TimeSpan
+  package var stopTimeout: TimeSpan = .zero
   package var maximumDraining: Int
   package var services: [ServiceConfiguration]
   package var version: String
@@ -46,6 +47,7 @@ package struct ClusterPlan: Equatable, Sendable {
       version: Software.version)
     if plan.balancer == nil { waitingListeners = configuration.listeners }
     strictVIPs = Set(configuration.vips.filter { $0.requires.contains(where: \.strict) }.map(\.name))
+    stopTimeout = plan.drainOnStop
     paths = configuration.cluster?.paths ?? .act
     drainShares = configuration.cluster?.drainShares ?? [:]
     zonePort = configuration.cluster?.zonePort ?? ZoneTerms.usualPort

@@ -1,5 +1,6 @@
 // Servers that pools lose by the drain of a node. A pure judgement of the states that this node's balancer reports.
 
+internal import APIModel
 package import Control
 package import Intents
 package import Primitives
@@ -74,12 +75,11 @@ package struct PoolLoss: Equatable, Sendable {
   }
 
   /// With a single server a pool has no better moment to wait for, so that is no reason.
-  package static func refusal(ofDrain node: NodeName, _ losses: [PoolLoss], remedy: String) -> Refusal? {
-    losses.first { $0.isOutage && !$0.missing.isEmpty }.map { outage in
-      Refusal(
-        ofDrain: node, "pool \(outage.pool) has no other working server: \(outage.missing.shortList)",
-        advice: "restore a server first, or \(remedy), but then the clients of pool \(outage.pool) will not be served")
-    }
+  package var risk: Risk? {
+    guard isOutage, !missing.isEmpty else { return nil }
+    return Risk(
+      .lastServer, "pool \(pool) has no other working server: \(missing.shortList)", remedy: "restore a server first",
+      price: "the clients of pool \(pool) will not be served")
   }
 
   /// For the steps of a drain; nil while enough is left.

@@ -45,6 +45,10 @@ package protocol NodeControls: AnyObject, Sendable {
   func setSwitches(_ switches: [RouteSwitch])
   /// Whether this node is being drained: it gives its VIPs away and takes none. Kept over restarts of the elector.
   func setDraining(_ draining: Bool)
+  /// A drain leaves these VIPs here for now, and each of their connections ends after its request. Each call closes the idle ones.
+  func deferDrain(of vips: [VIPConfiguration])
+  /// Asks the service manager for this much more time to stop.
+  func extendStop(by time: TimeSpan)
   /// By VIP. They replace the source's earlier facts, and are kept over restarts of the elector.
   func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source)
   /// See `ElectorCommand.otherAddresses`. Kept over restarts of the elector.
@@ -66,6 +70,8 @@ package protocol NodeControls: AnyObject, Sendable {
 }
 
 extension NodeControls {
+  package func deferDrain(of vips: [VIPConfiguration]) {}
+  package func extendStop(by time: TimeSpan) {}
   package func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source) {}
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) {}
   /// A node without a gate leads no service.

@@ -2,7 +2,6 @@
 
 package import APIModel
 internal import Kernel
-package import Primitives
 
 package struct Refusal: Error, Equatable, Sendable, CustomStringConvertible {
   /// The raw values travel between agents, and the API sends them as its statuses.
@@ -36,13 +35,6 @@ package struct Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     self.cause = cause
     body = APIError(error: advice.map { "\(cause) (\($0))" } ?? cause, override: override, lines: lines)
   }
-
-  /// A drain that is not admitted. The advice names `drainOverride`.
-  package init(ofDrain node: NodeName, _ cause: String, advice: String) {
-    self.init(.conflict, "cannot drain \(node): \(cause)", advice: advice, override: Self.drainOverride)
-  }
-
-  package static let drainOverride = "--force --yes"
 
   package var status: Int { kind.rawValue }
   package var description: String { body.error }

@@ -19,7 +19,10 @@ package protocol AgentPart: Sendable {
   /// The children have ended.
   func stop() async
 
-  // MARK: Reloads
+  // MARK: Planned changes
+
+  /// Changes nothing, and decides nothing.
+  func risks(of change: ProposedChange) async -> [Risk]
 
   /// Judges another configuration, and changes nothing yet. Throws `Refusal`, `SettingsError` or `SystemError`.
   func prepare(_ reload: inout Reload) async throws -> PreparedReload?
@@ -49,6 +52,7 @@ extension AgentPart {
   package var outlastsChildren: Bool { false }
   package func prepareStop() async -> Bool { true }
   package func stop() async {}
+  package func risks(of change: ProposedChange) async -> [Risk] { [] }
   package func prepare(_ reload: inout Reload) async throws -> PreparedReload? { nil }
   package func follow(_ plan: SupervisorPlan) async {}
   package func receive(_ event: PeerEvent) async {}
@@ -73,6 +77,8 @@ package protocol RunningAgent: Sendable {
   var drains: any DrainControl { get }
   var plans: any PlanControl { get }
   var configurations: any ConfigurationControl { get }
+  /// As `afloat move`. Throws `Refusal`.
+  func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer
   /// Everything that the status is made of, now.
   func sources() async -> APISources
   func status(of sources: APISources) -> APIStatus

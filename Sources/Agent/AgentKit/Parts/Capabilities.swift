@@ -53,8 +53,7 @@ package protocol ServerRegistry: Sendable {
   func orders(besides given: [ServerOrder], pools: [PoolConfiguration]) -> [ServerOrder]
 
   var drains: [NodeName: DrainIntent] { get }
-  /// Nil if the drain is admitted.
-  func refusal(ofDrain node: NodeName, from origin: NodeName) -> Refusal?
+  func risks(ofDrain node: NodeName, from origin: NodeName) -> [Risk]
   /// The change is in force here on return. The result spreads it, and returns the members that have not recorded it.
   func setDrain(_ intent: DrainIntent?, of node: NodeName) -> @Sendable () async -> [Unconfirmed]
   func progress(of node: NodeName) -> DrainProgress
@@ -77,16 +76,12 @@ package struct LabelledPool: Hashable, Sendable {
 /// The stateful services of this cluster.
 package protocol ServiceControl: Sendable {
   func leader(of service: String) -> NodeName?
-  func move(_ service: ServiceConfiguration, _ request: APIMoveRequest, _ sources: APISources) async throws
-    -> APIMoveAnswer
-  func preflight(moving service: APIService, to target: String) throws -> Preflight
-  /// The reasons why the member may have the only copy of a write. With `afterDrain`, it hands over its services first.
-  func losses(without member: NodeName, afterDrain: Bool) -> [String]
+  /// Throws `Refusal` if the move is impossible.
+  func risks(ofMoving service: ServiceConfiguration, to target: NodeName, _ sources: APISources) throws -> [Risk]
+  func move(_ service: ServiceConfiguration, _ request: APIMoveRequest) async throws -> APIMoveAnswer
 
   /// The servers that are out of their pool's role now.
   func exclusions(in pools: [PoolConfiguration]) -> [ServerName: RoleExclusion]
-  /// For each service in strict mode: the members with a healthy database that could acknowledge writes.
-  var strictServices: [String: [NodeName]] { get }
 
   /// The voters have agreed on another document.
   func take(_ standing: VoterStanding)
@@ -102,10 +97,4 @@ package protocol ChallengeHosting: Sendable {
   func withdrawChallenge(_ value: String)
   /// The sites in which some node has not confirmed the value; nil without sites.
   func sitesLackingChallenge(_ value: String) -> [(name: String, isReachable: Bool)]?
-}
-
-/// Asks a cloud before a command that depends on it. Each result is the cause for a refusal, and may take seconds.
-package protocol CloudPreflight: Sendable {
-  func objection(toMoving vips: [String], to node: String?) async -> String?
-  func objection(toAdding vips: [VIPConfiguration], _ cloud: CloudConfiguration?) async -> String?
 }

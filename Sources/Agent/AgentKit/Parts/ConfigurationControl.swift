@@ -21,18 +21,18 @@ package struct ReloadTerms: Sendable {
   package enum Mode: Sendable { case check, trial, keep }
 
   package var mode: Mode
-  /// Accepts a file that would stop serving clients.
-  package var isForced: Bool
+  /// Nil for a file that has passed its preflight.
+  package var judge: RiskJudge?
   package var by: String?
   /// Keys, tokens and error pages that are not on the disk yet, by path.
   package var files: [String: FileContents] = [:]
   /// The history gets a new entry even for the same text, because the named files have changed.
   package var needsOwnNumber = false
-  /// May throw `Refusal` after all parts have accepted the file.
-  package var examine: (@Sendable (Reload) throws -> Void)?
+  /// Finds further risks, after all parts have accepted the file.
+  package var examine: (@Sendable (Reload) -> [Risk])?
 
-  package init(_ mode: Mode, isForced: Bool = true, by: String? = nil) {
-    (self.mode, self.isForced, self.by) = (mode, isForced, by)
+  package init(_ mode: Mode, judge: RiskJudge? = nil, by: String? = nil) {
+    (self.mode, self.judge, self.by) = (mode, judge, by)
   }
 }
 

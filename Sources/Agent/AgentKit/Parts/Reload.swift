@@ -14,8 +14,6 @@ package struct Reload: Sendable {
   package var plan: SupervisorPlan
   /// Nothing will be applied, so no file may be created.
   package var isCheck = false
-  /// The operator accepts an outage.
-  package var isForced = false
   /// The file waits for the next start, so ports and the present state say nothing about it.
   package var needsRestart = false
   /// The files for TLS, as they are on the disk now.
@@ -23,9 +21,6 @@ package struct Reload: Sendable {
   /// Lines for the operator.
   package var changes: [String] = []
   package var warnings: [String] = []
-
-  /// The option that sets `isForced`.
-  package static let override = "--force"
 
   package init(
     _ loaded: LoadedConfiguration, path: String, before: Configuration, configuration: Configuration,

@@ -11,7 +11,6 @@ package struct APISources: Sendable {
   package var started: APITime
   package var configuration: Configuration
   package var view: NodeView
-  package var keptVIPs: [NodeName: [String]] = [:]
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
   /// The parts' own. The API adds those that follow from the other fields.

@@ -49,7 +49,7 @@ struct ApplyOptions: ParsableArguments {
 
   @Flag(
     help:
-      "Apply even if the file removes all listeners or empties a pool in use, or if members have conflicting configurations."
+      "Override the refusals of the preflight, and settle a conflict between the configurations of members."
   )
   var force = false
 

@@ -27,7 +27,9 @@ package enum ApplyFeature: JoiningFeature {
     if start.plan.elector != nil { cookieKeys.remember(start.plan.balancer) }
     return { [path = start.path] context in
       let joint = JointReload(path: path, context)
-      guard let cluster = context.cluster else { return [joint, ApplyRoutes(orders: nil, admission: nil)] }
+      guard let cluster = context.cluster else {
+        return [joint, ConfigurationRisks(member: nil), ApplyRoutes(orders: nil, admission: nil)]
+      }
       try CloneCheck(cluster: cluster.plan.cluster, stateDirectory: context.stateDirectory).refuseStartIfCloned()
       let place = ApplyPlace(path: path, cluster: cluster, context)
       let driver = ApplyDriver(place)
@@ -38,6 +40,8 @@ package enum ApplyFeature: JoiningFeature {
       return [
         joint, driver, admission, notices, HostWatch(place, driver), ApplyRoutes(orders: orders, admission: admission),
         CatchUpHold(place: place, driver: driver, children: context.controls), cookieKeys,
+        ConfigurationRisks(member: (place, driver)), RemovalRisks(place: place, driver: driver),
+        AddressWatch(place: place, driver: driver),
       ]
     }
   }

@@ -1,5 +1,6 @@
 // Fresh reads before commands. The last ones may be five minutes old, and know nothing of a new address.
 
+internal import APIModel
 internal import AgentKit
 internal import Cloud
 internal import CloudClient
@@ -7,12 +8,27 @@ internal import Control
 internal import Dispatch
 internal import Kernel
 internal import Primitives
+internal import Settings
 
-extension CloudController: CloudPreflight {
+extension CloudController {
   private static let readTimeout = TimeSpan.seconds(10)
 
+  func risks(of change: ProposedChange) async -> [Risk] {
+    switch change {
+    case .rerouting(let vips, let node):
+      return await objection(toMoving: vips, to: node?.text).map { [Risk(.successorCutOff, $0)] } ?? []
+    case .configuration(let change):
+      let added: [VIPConfiguration] = change.probedVIPs.filter { vip in
+        vip.reach != nil
+          && !change.knownVIPs.contains { $0.reach == vip.reach && Set(vip.addresses).isSubset(of: $0.addresses) }
+      }
+      return added.isEmpty ? [] : await risks(ofAdding: added, change.after.cloud)
+    default: return []
+    }
+  }
+
   /// With quorum the holder stops serving at once, so its successor has to reach the API.
-  func objection(toMoving vips: [String], to node: String?) async -> String? {
+  private func objection(toMoving vips: [String], to node: String?) async -> String? {
     let exclusive = plan.cluster.vips.filter {
       vips.contains($0.name) && $0.reach != nil && $0.reach?.probePort == nil && !$0.isServedByStandbys
     }
@@ -44,7 +60,7 @@ extension CloudController: CloudPreflight {
     return "VIP \(vip) would lose its clients, because \(name) cannot move it in the cloud: \(error)"
   }
 
-  func objection(toAdding vips: [VIPConfiguration], _ cloud: CloudConfiguration?) async -> String? {
+  private func risks(ofAdding vips: [VIPConfiguration], _ cloud: CloudConfiguration?) async -> [Risk] {
     let members = plan.cluster.members
     var calls: [(api: any CloudAPI, vips: [VIPConfiguration])] = vips.compactMap { vip in
       guard case .program(let path)? = vip.reach else { return nil }
@@ -61,13 +77,22 @@ extension CloudController: CloudPreflight {
       }
       for (vip, result) in listing.sorted(by: { $0.key < $1.key }) {
         switch result {
-        case .failure(let error): return "\(plan.node) cannot look VIP \(vip) up in the cloud: \(error.message)"
+        case .failure(let error):
+          return [
+            Risk(
+              .cloudUnreadable, "\(plan.node) cannot look VIP \(vip) up in the cloud: \(error.message)",
+              remedy: "correct that")
+          ]
         case .success(let placement) where !placement.strangers.isEmpty:
-          return "the address of VIP \(vip) is in use: the cloud points it at \(placement.words)"
+          return [
+            Risk(
+              .addressInUse, "the address of VIP \(vip) is in use: the cloud points it at \(placement.words)",
+              remedy: "correct that")
+          ]
         case .success: break
         }
       }
     }
-    return nil
+    return []
   }
 }

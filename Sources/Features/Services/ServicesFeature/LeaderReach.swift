@@ -45,11 +45,11 @@ struct LeaderReach: Sendable {
   }
 
   /// A target that the leader beats would hand the service back at once.
-  func refusal(toMove service: String, from leader: NodeName?, to target: String) -> Refusal? {
+  func risk(ofMoving service: String, from leader: NodeName?, to target: String) -> Risk? {
     guard let leader, let best: Grades = grades[leader], let other: Grades = NodeName(target).flatMap({ grades[$0] }),
       ServiceFitness.beats(best, other), let fault = other.bad.pathFault
     else { return nil }
-    return Refusal(
-      .conflict, "\(service) would lose its clients, because \(target) \(fault.predicate)", advice: fault.remedy)
+    return Risk(
+      .successorCutOff, "\(service) would lose its clients, because \(target) \(fault.predicate)", remedy: fault.remedy)
   }
 }

@@ -4,27 +4,6 @@ internal import APIModel
 internal import AgentKit
 
 extension Preflight {
-  static func moving(_ service: APIService, to target: String, outage: String? = nil) throws(Refusal) -> Preflight {
-    if service.leader == target { throw Refusal(.conflict, "\(target) leads \(service.name) already") }
-    if service.paused {
-      throw Refusal(.conflict, "\(service.name) is paused (run afloat resume \(service.name) first)")
-    }
-    let part = service.members.first { $0.name == target }
-    guard part?.fit == true else {
-      throw Refusal(.conflict, "\(target) cannot lead \(service.name) (\(part?.reason ?? "it is not a voter"))")
-    }
-    let steps = [
-      service.leader.map { "\($0) stops leading \(service.name)" }, "\(target) is promoted",
-      service.vip.map { "VIP \($0) moves to \(target)" },
-    ]
-    return Preflight(
-      steps: steps.compactMap { $0 },
-      warnings: service.leader == nil
-        ? []
-        : ["clients of \(service.name) will have to reconnect", outage].compactMap(\.self)
-          + service.slotsLost(byMoveTo: target))
-  }
-
   init(_ order: APIPauseRequest, isPaused: Bool, _ sources: APISources) {
     let name = order.service
     if let from = order.from, !isPaused {

@@ -23,25 +23,35 @@ extension ServiceCoordinator {
 
   // MARK: Moves
 
-  func moveService(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
-    let name = request.vip
-    if let to = NodeName(request.to), views.leader(of: name) != to {
-      if intents.drain(of: to) != nil { throw Refusal(.conflict, "\(to) is drained (run afloat undrain \(to) first)") }
-      if let view = views[to, name], !view.isFit, !view.reason.isEmpty {
-        throw Refusal(.conflict, "\(to) cannot lead \(name) now: \(view.reason)")
-      }
+  /// Throws if the move is impossible. Nil if the service waits for the operator to choose a leader.
+  func leader(handingOver name: String, to: NodeName) throws -> NodeName? {
+    let views: ServiceViews = views
+    let leader: NodeName? = views.leader(of: name)
+    if leader == to { throw Refusal(.conflict, "\(to) leads \(name) already") }
+    if intents.drain(of: to) != nil { throw Refusal(.conflict, "\(to) is drained (run afloat undrain \(to) first)") }
+    if let view = views[to, name], !view.isFit, !view.reason.isEmpty {
+      throw Refusal(.conflict, "\(to) cannot lead \(name) now: \(view.reason)")
     }
-    guard let leader = views.leader(of: name) else {
-      if let to = NodeName(request.to), plan.services.contains(where: { $0.name == name && !$0.isAutomatic }) {
-        return try await takeOver(name, by: to)
-      }
+    if leader == nil, plan.services.contains(where: { $0.name == name && $0.isAutomatic }) {
       throw Refusal(
         .conflict, "no node leads \(name), so there is nothing to move (run `afloat services \(name)` to see why)")
     }
-    if leader.text == request.to { throw Refusal(.conflict, "\(leader) leads \(name) already") }
     if intents.pauses[name] != nil {
-      throw Refusal(.conflict, "\(name) is paused, so it stays on \(leader) (run afloat resume \(name) first)")
+      let effect: String = leader.map { "it stays on \($0)" } ?? "no node can take over"
+      throw Refusal(.conflict, "\(name) is paused, so \(effect) (run afloat resume \(name) first)")
     }
+    if leader == nil { try requireMajority(for: to, name) }
+    if members.contains(where: { $0.name == to && !$0.alive }) {
+      throw Refusal(.conflict, "\(name) cannot be moved: \(to) is dead")
+    }
+    if let leader { try views[leader, name]?.requireSynchronous(to) }
+    return leader
+  }
+
+  func moveService(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
+    let name = request.vip
+    guard let to = NodeName(request.to) else { throw Refusal(.notFound, "there is no member \(request.to)") }
+    guard let leader = try leader(handingOver: name, to: to) else { return try await takeOver(name, by: to) }
     if leader == plan.node { return try await moveFromHere(request) }
     let answer = await peers.request(ServicePeerCommand.moveService(request), of: leader, timeout: Self.moveLimit)
     if case .moved(let moved) = answer { return moved }
@@ -64,10 +74,6 @@ extension ServiceCoordinator {
 
   /// With `failover: manual` this is what the service waits for.
   private func takeOver(_ name: String, by node: NodeName) async throws -> APIMoveAnswer {
-    if intents.pauses[name] != nil {
-      throw Refusal(.conflict, "\(name) is paused, so no node can take over (run afloat resume \(name) first)")
-    }
-    try requireMajority(for: node, name)
     _ = try await choose(node, for: name)
     let began = Clock.monotonic
     var staleSince: Instant?

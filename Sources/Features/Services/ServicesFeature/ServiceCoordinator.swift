@@ -91,12 +91,6 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   func prepare(_ reload: inout Reload) throws -> PreparedReload? {
     guard !services.isStopping else { throw Refusal(.unavailable, "the agent is stopping") }
-    let unreachable = controls.view.elector?.members.filter { $0.state == .dead }.map(\.name) ?? []
-    if !reload.isForced,
-      let outage = RenamedServices.refusal(from: reload.before, to: reload.configuration, unreachable: unreachable)
-    {
-      throw outage
-    }
     for service in reload.before.services where service.kind == .postgresql {
       guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
       else { continue }
@@ -184,7 +178,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     freshReports.compactMapValues { $0.services?.first { $0.name == service } }
   }
 
-  private func outage(of service: String, afterMoveTo target: String) -> String? {
+  func outage(of service: String, afterMoveTo target: String) -> String? {
     let all = reportedViews(of: service)
     return leader(of: service).flatMap { all[$0] }?.outage(
       afterHandoverTo: all.filter { $0.key.text == target }.map(\.value))
@@ -287,50 +281,10 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   func take(_ standing: VoterStanding) { services.take(standing) }
   func isHandedOver(_ document: AcceptedDocument) -> Bool { services.isHandedOver(document) }
 
-  func losses(without member: NodeName, afterDrain: Bool) -> [String] {
-    guard plan.cluster.members.contains(where: { $0.name == member && $0.role == .voter }) else { return [] }
-    let views: ServiceViews = views
-    return plan.services.filter { $0.hasCopies && !(afterDrain && views.leader(of: $0.name) == member) }.compactMap {
-      views.loss(without: member, in: $0.name)
-    }
-  }
+  func reach(of service: String) -> LeaderReach? { seen.withLock { $0.reach[service] } }
 
-  func preflight(moving service: APIService, to target: String) throws -> Preflight {
-    try .moving(service, to: target, outage: outage(of: service.name, afterMoveTo: target))
-  }
-
-  func move(_ service: ServiceConfiguration, _ request: APIMoveRequest, _ sources: APISources) async throws
-    -> APIMoveAnswer
-  {
-    let leaders = sources.configuration.leaders(of: service)
-    guard leaders.contains(where: { $0.text == request.to }) else {
-      throw Refusal(
-        .conflict,
-        "\(request.to) cannot lead \(service.name) (possible leaders: \(leaders.map(\.text).joined(separator: ", ")))")
-    }
-    if let vip = service.vip, leader(of: service.name) != nil, sources.reach[vip]?.confirmed == true,
-      let failing = sources.conditions.first(where: {
-        [.cloudFailing, .bgpFailing].contains($0.code) && $0.subject == .vip(vip) && $0.nodes.contains(request.to)
-      })
-    {
-      throw Refusal(.conflict, "\(service.name) would lose its clients, because \(failing.message)")
-    }
-    let reach: LeaderReach? = seen.withLock { $0.reach[service.name] }
-    if let refusal: Refusal = reach?.refusal(toMove: service.name, from: leader(of: service.name), to: request.to) {
-      throw refusal
-    }
-    if request.force != true, let outage = outage(of: service.name, afterMoveTo: request.to) {
-      throw Refusal(.conflict, outage, advice: "fix that first, or override with --force", override: "--force")
-    }
-    var lost = sources.services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
-    let site = plan.cluster.members.first { $0.name.text == request.to }?.site
-    let following = (sources.dns?.names ?? []).filter { $0.follows == service.name }
-    lost += following.compactMap { name in name.candidates.first { $0.site == site }.flatMap(name.trouble) }.prefix(1)
-    if site != nil, let to = NodeName(request.to),
-      let cause = ServicePools.override(on: to, of: service.name, in: plan.balancer?.pools ?? [], intents)
-    {
-      lost.append(cause)
-    }
+  func move(_ service: ServiceConfiguration, _ request: APIMoveRequest) async throws -> APIMoveAnswer {
+    var lost: [String] = []
     let began = Clock.monotonic
     let replicas = leader(of: service.name).flatMap { views[$0, service.name] }?.acknowledgements ?? 0
     var answer = try await moveService(APIMoveRequest(vip: service.name, to: request.to))
@@ -353,12 +307,4 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     return ofReplicas.merging(ServicePools.nonLeaders(in: direct, views, dead: dead, isCutOff: isCutOff)) { $1 }
   }
 
-  var strictServices: [String: [NodeName]] {
-    let views = views
-    return plan.services.filter(\.postgresql.strict).reduce(into: [:]) { all, service in
-      all[service.name] = views.byNode.keys.filter {
-        views[$0, service.name]?.isFit == true && !service.postgresql.neverPromoted.contains($0)
-      }
-    }
-  }
 }

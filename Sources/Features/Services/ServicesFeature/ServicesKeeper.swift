@@ -370,12 +370,7 @@ package final class ServicesKeeper: Sendable {
     guard before.phase == .leading else {
       throw Refusal(.conflict, "this node is not currently the leader of \(service)")
     }
-    guard before.copies.contains(node) || before.copies.count <= 1 else {
-      throw Refusal(
-        .conflict,
-        "\(node) is not a synchronous replica now, so it cannot take over (run `afloat services \(service)` to see why)"
-      )
-    }
+    try before.requireSynchronous(node)
     lane.post(.move(to: node))
     let deadline = Clock.monotonic + Self.moveLimit
     var hasBegun = false

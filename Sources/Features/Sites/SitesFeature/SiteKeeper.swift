@@ -83,7 +83,6 @@ final class SiteKeeper: AgentPart {
       throw Refusal(.conflict, obstacle)
     }
     try refuseJoinAcrossSites(reload.configuration.dns?.names ?? [])
-    if !reload.isForced { try refuseForeignAddress(reload) }
     guard !reload.needsRestart else { return nil }
     let warnings = reload.configuration.updateKeyWarnings
     reload.configuration.warnings += warnings
@@ -95,14 +94,20 @@ final class SiteKeeper: AgentPart {
   }
 
   /// A spanning cluster has no NAT, and its names follow the leader even to an address that nothing responds on.
-  private func refuseForeignAddress(_ reload: Reload) throws(Refusal) {
-    guard let dns = reload.configuration.dns, dns.isOneCluster == true else { return }
+  func risks(of change: ProposedChange) -> [Risk] {
+    guard case .load(let reload) = change, let dns = reload.configuration.dns, dns.isOneCluster == true else {
+      return []
+    }
     let (own, before) = (NetlinkConnection.ownAddresses(), reload.before.dns?.localAddresses ?? [])
-    guard !own.isEmpty, let foreign = dns.localAddresses.first(where: { !(own + before).contains($0) }) else { return }
-    throw Refusal(
-      .conflict,
-      "\(reload.plan.node) does not have the address \(foreign), so clients would not reach site \(dns.site)",
-      advice: "correct `sites`, or add the address to the machine first")
+    guard !own.isEmpty, let foreign = dns.localAddresses.first(where: { !(own + before).contains($0) }) else {
+      return []
+    }
+    return [
+      Risk(
+        .addressMissing,
+        "\(reload.plan.node) does not have the address \(foreign), so clients would not reach site \(dns.site)",
+        remedy: "correct `sites`, add the address to the machine first")
+    ]
   }
 
   /// Manual names that share a pool have one active site, and only a command may move them there.

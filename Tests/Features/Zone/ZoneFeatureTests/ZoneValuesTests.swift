@@ -68,15 +68,15 @@ import Zone
     var losses: [PoolLoss] = []
     var admission = ServerAdmission(
       servers: servers, shares: [:], usualLimit: 1, isOwnRequest: false)
-    #expect(admission.refusal(of: name, losses: losses)?.description.contains("(web-1)") == true)
-    #expect(admission.refusal(of: servers[20].name, losses: losses) == nil)
+    #expect(admission.risks(of: name, losses: losses).first?.cause.contains("(web-1)") == true)
+    #expect(admission.risks(of: servers[20].name, losses: losses).isEmpty)
     admission.isOwnRequest = true
     admission.shares = ["app": .percent(9)]
-    #expect(admission.refusal(of: name, losses: losses)?.description.contains("web-1") == false)
+    #expect(admission.risks(of: name, losses: losses).first?.cause.contains("web-1") == false)
     admission.shares = ["app": .percent(10)]
-    #expect(admission.refusal(of: name, losses: losses) == nil)
+    #expect(admission.risks(of: name, losses: losses).isEmpty)
     losses = [PoolLoss(pool: "p", total: 2, left: 0, missing: ["web-1 is drained"])]
-    #expect(admission.refusal(of: name, losses: losses)?.description.contains("pool p") == true)
+    #expect(admission.risks(of: name, losses: losses).first?.cause.contains("pool p") == true)
   }
 
   @Test func theLargestPieceOfARegisterFitsAFrame() throws {

@@ -47,7 +47,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   private var proposer: CheckedContinuation<ApplyOutcome, Never>?
   private var isProposing = false
   private var loadedUnixNanoseconds: Int64 = Clock.unixNanoseconds
-  private var agent: (any RunningAgent)?
+  private(set) var agent: (any RunningAgent)?
   private var verified: [Version] = []
   /// Members whose last message had a signature of another key.
   private var strangers: Set<NodeName> = []

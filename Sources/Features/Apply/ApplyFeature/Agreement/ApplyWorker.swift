@@ -213,23 +213,19 @@ actor ApplyWorker: ClusterReading {
           + "and such a change cannot be undone if the trial fails",
         advice: "compare the new file with this member's current one, or use --watch 0 to apply it without a trial")
     }
-    if !terms.isForced {
-      try checkAddresses(in: bundle)
-      try checkSecrets(in: bundle)
-    }
+    if !terms.isForced { try checkSecrets(in: bundle) }
     let running = try await accepted(agent)
     let local = LocalFiles(place)
     if !terms.isCheck { forcedVersion = terms.isForced ? version.id : nil }
     let files = bundle.files.merging(local.kept(beside: bundle, isForced: terms.isForced)) { $1 }
     let differences = local.findings(for: bundle, isForced: terms.isForced)
     let (restored, kept) = (differences.changes, differences.warnings)
-    var reload = ReloadTerms(.check, isForced: terms.isForced)
+    let command: PlannedCommand =
+      version.watch == .zero ? .applyWithoutTrial : bundle.isRollback == true ? .rollback : .apply
+    var reload = ReloadTerms(.check, judge: RiskJudge(command, isForced: terms.isForced))
     // Joins, removals and rotations cannot be forced.
-    if !terms.isForced, isUndoable(bundle, after: running) {
-      try checkPasswords(in: bundle, files)
-      let changed = ChangedCertificates(in: bundle, place)
-      if !isBehind { reload.examine = { try changed.refuseUnusable($0.certificates) } }
-    }
+    let changed = !isBehind && isUndoable(bundle, after: running) ? ChangedCertificates(in: bundle, place) : nil
+    reload.examine = { (changed?.risks($0.certificates) ?? []) + self.unusableDirectories(of: $0, in: bundle) }
     for (name, file) in files {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
       {
@@ -239,7 +235,6 @@ actor ApplyWorker: ClusterReading {
     _ = try place.directory.read(place.directory.mainName)
     try installer.prepareCheck(bundle, replacing: local.unusedPEMFiles(of: bundle, running: Bundle.File(running)))
     let outcome = try await load(bundle.main.contents, reload, agent)
-    if !terms.isForced { try checkServedDirectories(in: bundle) }
     try installer.undo()
     guard case .needsRestart(let refusal) = outcome else {
       let answer = try outcome.answer()
@@ -261,48 +256,16 @@ actor ApplyWorker: ClusterReading {
     return ApplyFindings(changes: restored.fittingFrame, warnings: ([refusal.cause] + kept).fittingFrame)
   }
 
-  /// The others would stop hearing this member at once, and its agent would not start again.
-  private func checkAddresses(in bundle: Bundle) throws {
-    let members = (try? Configuration.parse(bundle.main.bytes, file: place.directory.file))?.cluster?.members
-    let present =
-      NetlinkConnection.ownAddresses() + (plan.cluster.members.first { $0.name == plan.node }?.addresses ?? [])
-    guard
-      let missing = members?.first(where: { $0.name == plan.node })?.addresses.first(where: { !present.contains($0) })
-    else { return }
-    throw Refusal(
-      .conflict, "this machine does not have the address \(missing)",
-      advice: "correct cluster.members, or override with --force")
-  }
-
   /// A trial without clients would pass. The coordinator has judged the modes of the directories that the bundle carries.
-  private func checkServedDirectories(in bundle: Bundle) throws {
-    let next = try Configuration.parse(bundle.main.bytes, file: place.directory.file)
-    guard next.mayHoldVIPs(plan.node) else { return }
+  private nonisolated func unusableDirectories(of reload: Reload, in bundle: Bundle) -> [Risk] {
+    let next = reload.configuration
+    guard next.mayHoldVIPs(reload.plan.node) else { return [] }
     let known = Set(place.board.configuration.servedDirectories)
     let problems = next.folderWarnings { path in
       let isSent = place.directory.name(of: path).flatMap { bundle.directoryModes[$0] } != nil
       return isSent || known.contains(path) ? nil : Files.faultOfServedFolder(path)
     }
-    guard let problem = problems.first else { return }
-    throw Refusal(.conflict, problem, advice: "correct the path or the directory, or override with --force")
-  }
-
-  /// A truncated file locks all users out, and a trial does not count requests for a sign-in.
-  private func checkPasswords(in bundle: Bundle, _ files: [String: Bundle.File]) throws {
-    func passwords(_ one: Configuration?) -> [PasswordFile] {
-      (one?.listeners ?? []).flatMap(\.routes).compactMap { $0.auth?.passwords }
-    }
-    let next = passwords(try? Configuration.parse(bundle.main.bytes, file: place.directory.file)).map(\.path)
-    let withUsers = passwords(place.board.configuration).filter { !$0.entries.isEmpty }.map(\.path)
-    for path in Set(withUsers).intersection(next).sorted() {
-      let sent = place.directory.name(of: path).flatMap { files[$0]?.bytes }
-      guard let bytes = sent ?? (try? ConfigurationFiles.read(path))?.bytes else { continue }
-      let starts = bytes.split(separator: UInt8(ascii: "\n")).compactMap { line in line.first { $0 > 32 } }
-      guard starts.allSatisfy({ $0 == UInt8(ascii: "#") }) else { continue }
-      throw Refusal(
-        .conflict, "the password file \(path) has no users left, so its routes would admit nobody",
-        advice: "restore the file, or override with --force")
-    }
+    return problems.map { Risk(.filesUnusable, $0, remedy: "correct the path or the directory") }
   }
 
   private func checkSecrets(in bundle: Bundle) throws {
@@ -387,7 +350,8 @@ actor ApplyWorker: ClusterReading {
     try place.former.add(plan.cluster.members.filter { !version.members.contains($0.name) }.map(\.address))
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
-    try await MovedMembers(in: bundle, place).waitUntilSaved(version)
+    try await MovedMembers(in: try? Configuration.parse(bundle.main.bytes, file: place.directory.file), place)
+      .waitUntilSaved(version)
     let installed = place.store.installed
     // The operator's edits are either committed now, or the installer keeps them.
     try place.directory.ofEdits.writeJournal(nil)

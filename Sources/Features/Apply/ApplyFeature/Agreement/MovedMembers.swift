@@ -1,5 +1,6 @@
 // A member keeps its old address until its agent restarts, and the others hang up on that address when they load the change.
 
+internal import APIModel
 internal import AgentKit
 internal import Apply
 internal import Control
@@ -15,24 +16,27 @@ struct MovedMembers {
   private let place: ApplyPlace
   private let names: [NodeName]
 
-  init(in bundle: Bundle, _ place: ApplyPlace) {
-    let next = (try? Configuration.parse(bundle.main.bytes, file: place.directory.file))?.cluster?.members ?? []
+  init(in after: Configuration?, _ place: ApplyPlace) {
+    let next = after?.cluster?.members ?? []
     self.place = place
     names = place.plan.cluster.members.filter { old in
       next.contains { $0.name == old.name && $0.address != old.address }
     }.map(\.name)
   }
 
-  /// Returns warnings. Joins cannot be forced, and a member that is behind only repeats a committed version.
-  func check(_ draft: ApplyOrders.Draft, isBehind: Bool) throws -> [String] {
-    let busy = names.filter(hasSteeredClients)
-    let losses = busy.map { "\($0) is not drained, so the change of its address resets its connections at shared VIPs" }
-    if let name = busy.first, !draft.terms.isForced, !draft.isRollback, draft.base == nil, !isBehind {
-      throw Refusal(
-        .conflict, losses[0], advice: "run afloat drain \(name) first, or override with --force", override: "--force")
+  var risks: [Risk] {
+    names.filter(hasSteeredClients).map {
+      Risk(
+        .sharesReset, "\($0) is not drained, so the change of its address resets its connections at shared VIPs",
+        remedy: "run afloat drain \($0) first")
     }
-    return losses
-      + names.map { "the address of \($0) changes, so commands do not reach it until you restart its agent" }
+  }
+
+  /// A member that has lost its old address rejoins by itself; see `AddressWatch`.
+  var warnings: [String] {
+    names.filter(place.reachable.union([place.plan.node]).contains).map {
+      "the address of \($0) changes, so commands do not reach it until you restart its agent"
+    }
   }
 
   /// An unreachable member cannot be drained, and its new address may be the repair.

@@ -41,6 +41,7 @@ struct TrialWatch: Sendable {
   private let changesOnlyFiles: Bool
   private let closesPorts: Bool
   private let hadPeers: Bool
+  /// These work while the members run different versions.
   private let vips: Set<String>
   /// The VIPs that need the tunnel from this version on.
   private let newlySteered: [VIPConfiguration]
@@ -109,7 +110,10 @@ struct TrialWatch: Sendable {
     servers = UnprovenServers(from: before.pools, to: next?.pools ?? [], sources.view.balancer, allowsDown: isRollback)
     lostNames = sources.lostCertificateNames
     known = Set(agent.status(of: sources).conditions.map(Key.init))
-    vips = Set(place.board.configuration.vips.map(\.name))
+    vips = Set(
+      before.vips.filter { old in
+        next?.vips.contains { $0.name == old.name && $0.isReached(like: old) && $0.reach == old.reach } ?? true
+      }.map(\.name))
     (self.place, self.changed, hadPeers) = (place, Set(changed), !place.reachable.isEmpty)
   }
 
@@ -171,7 +175,7 @@ struct TrialWatch: Sendable {
     agent.status(of: await agent.sources()).conditions.contains { [.poolStarting, .processStarting].contains($0.code) }
   }
 
-  /// A new VIP lacks standbys until all members know it. The check has judged a pool whose label no server has yet.
+  /// A new VIP, or a new `reach`, works only once all members have it. The check has judged a pool whose label no server has yet.
   private func excusedSubjects(_ sources: APISources, isStaged: Bool) -> Set<Condition.Subject> {
     let newVIPs = sources.configuration.vips.map(\.name).filter { isStaged && !vips.contains($0) }
     let waiting = sources.configuration.pools.filter { $0.labelled != nil && $0.servers.isEmpty }.map(\.name)

@@ -32,16 +32,19 @@ struct ChangedCertificates: Sendable {
   }
 
   /// `rows` describe this member's disk, so only a member that already has the new content can judge it. The author does.
-  func refuseUnusable(_ rows: [APICertificate]) throws {
+  func risks(_ rows: [APICertificate]) -> [Risk] {
     for row in rows where row.fault != nil || row.state == .expired {
       guard let name = directory.name(of: row.file), files[name] != nil, case let all = group(of: name),
         isChanged(name) || row.fault != nil && all.contains(where: isChanged),
         all.allSatisfy({ (try? directory.read($0))?.bytes == files[$0]?.bytes })
       else { continue }
-      throw Refusal(
-        .conflict, row.fault ?? "\(row.file) expired at \(row.notAfter?.minute ?? "")",
-        advice: "replace the file before this agent restarts, or send it anyway with --force --watch 0")
+      return [
+        Risk(
+          .filesUnusable, row.fault ?? "\(row.file) expired at \(row.notAfter?.minute ?? "")",
+          remedy: "replace the file before this agent restarts", price: "it needs --watch 0 too")
+      ]
     }
+    return []
   }
 
   /// The installed contents of these certificates and their keys.

@@ -163,7 +163,8 @@ package actor JointReload: AgentPart {
         throw Refusal(.unavailable, "\(part.leader) is running another reload of all members (try again)")
       }
       part = Part(id: id, leader: leader, file: file)
-      return try await reloader.load(file, ReloadTerms(.check, isForced: isForced ?? true)).answer()
+      return try await reloader.load(file, ReloadTerms(.check, judge: RiskJudge(.reload, isForced: isForced ?? true)))
+        .answer()
     case .commit(let by):
       let known = try known(id)
       guard known.revert == nil else { throw Refusal(.conflict, "the reload was rolled back") }
@@ -198,7 +199,7 @@ package actor JointReload: AgentPart {
   {
     let before = await reloader.acceptedFile()
     do {
-      let outcome = try await reloader.load(file, ReloadTerms(.keep, by: by))
+      let outcome = try await reloader.load(file, ReloadTerms(.keep, judge: RiskJudge(.reload, isForced: true), by: by))
       if case .needsRestart(let refusal) = outcome { throw refusal }
       return Applied(outcome: outcome, before: before)
     } catch let refusal as Refusal where refusal.kind != .unavailable {

@@ -159,39 +159,33 @@ extension ApplyOrders {
     if isReachable, state != .dead, request.check != true, intents.drain(of: member.name) == nil {
       throw Refusal(.conflict, "\(member.name) is not drained", advice: "run afloat drain \(member.name) first")
     }
-    if isReachable, request.force != true, let problem = problem(without: member.name) {
-      throw Refusal(
-        .conflict, "the cluster is not ready to lose \(member.name): \(problem)",
-        advice:
-          "fix that, or override with --force")
+    let needsDrain = isReachable && state != .dead && request.check == true
+    var judge = RiskJudge(
+      .removal, isForced: request.force == true, subject: "the cluster is not ready to lose \(member.name)")
+    judge.acceptsLoss = request.acceptLoss == true
+    let risks = await agent.parts.risks(of: .removal(member.name, afterDrain: needsDrain))
+    var warnings = try judge.judge(risks)
+    if risks.contains(where: { $0.kind == .writesLost }) {
+      warnings.append("a service without a leader now needs afloat resume SERVICE --from NODE --accept-loss")
     }
-    if isReachable, request.force != true, try await !settles({ await keepsServers(without: member.name, agent) }) {
-      throw Refusal(
-        .conflict,
-        "the cluster is not ready to lose \(member.name): more joined servers reach it than any other member",
-        advice:
-          "open cluster.zone_port (usually TCP \(ZoneTerms.usualPort)) on the other members, or override with --force")
-    }
-    let losses = try acceptedLosses(without: member.name, request, isDrainedFirst: isReachable && state != .dead, agent)
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)
     editor.remove(request.name, from: ["cluster", "members"])
     editor.dropPreferences(of: try parse(draft.main.bytes), except: members.filter { $0 != member })
     try expect(members.filter { $0 != member }, in: editor)
     // A reachable member's drain makes this check. A stopped agent's application may still serve.
-    if !isReachable || state == .dead, request.force != true,
-      let pool = pool(needing: member.name, try parse(editor.bytes))
-    {
-      throw Refusal(
-        .conflict, "the cluster is not ready to lose \(member.name): pool \(pool) has no other working server",
-        advice: "restore a server first, or override with --force")
+    if !isReachable || state == .dead, let pool = pool(needing: member.name, try parse(editor.bytes)) {
+      warnings += try judge.judge([
+        Risk(.lastServer, "pool \(pool) has no other working server", remedy: "restore a server first")
+      ])
     }
     (draft.main.bytes, draft.watch) = (editor.bytes, .zero)
     (draft.terms.isCheck, draft.terms.allowsMissing) = (
       request.check == true, request.isLost == true && !isReachable && members.count { $0.role != .observer } == 2
     )
     var answer = try await submit(draft, keepingOut: member.name, agent)
-    if answer.outcome == .applied { answer.warnings += losses }
+    if needsDrain, answer.outcome == .checked { try await checkDrain(of: member.name, agent) }
+    if [.applied, .checked].contains(answer.outcome) { answer.warnings += warnings }
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append(
         "\(member.name) is unreachable, so it has not been told of its removal "
@@ -201,19 +195,14 @@ extension ApplyOrders {
     return answer
   }
 
-  /// The warnings about writes that the operator gives up. `--force` is no consent to that.
-  private func acceptedLosses(
-    without name: NodeName, _ request: APIMemberRemoval, isDrainedFirst: Bool, _ agent: any RunningAgent
-  ) throws -> [String] {
-    let services = agent.parts.first(offering: (any ServiceControl).self)
-    let losses = services?.losses(without: name, afterDrain: isDrainedFirst && request.check == true) ?? []
-    if let loss = losses.first, request.acceptLoss != true {
+  private func checkDrain(of name: NodeName, _ agent: any RunningAgent) async throws {
+    do { _ = try await agent.drains.drain(APIDrainRequest(node: name.text, check: true), from: plan.node) } catch let
+      refusal as Refusal
+    {
       throw Refusal(
-        .conflict, "\(name) stays a member: \(loss)",
-        advice: "keep its disk, and see afloat services for the next step; to give up those writes, add --accept-loss",
-        override: "--accept-loss")
+        refusal.kind,
+        "\(refusal); run `afloat drain \(name)` first (with any override flags that you need), then retry the removal")
     }
-    return losses.map { "\($0) (a service without a leader now needs afloat resume SERVICE --from NODE --accept-loss)" }
   }
 
   /// A drain ends with its member. Pools that name the machine's address must not send it clients again.
@@ -263,38 +252,5 @@ extension ApplyOrders {
       let remaining = after.pools.first { $0.name == loss.pool }?.servers ?? []
       return loss.isOutage && !remaining.contains { own.contains($0.endpoint) }
     }?.pool
-  }
-
-  /// Unlike a drain, a removal cannot be taken back. So problems count here before they have lasted.
-  private func problem(without name: NodeName) -> String? {
-    let (state, reachable) = (cluster.state, place.reachable.union([plan.node]))
-    if let link = controls.view.links.first(where: { $0.hearer == name && $0.isHeard && !reachable.contains($0.other) })
-    {
-      return "\(plan.node) cannot reach \(link.other) directly, and may lose all contact with it without \(name)"
-    }
-    if let link = state.networkFaults.links.first(where: { !$0.nodes.isEmpty && !$0.nodes.contains(name) }) {
-      return link.message
-    }
-    let serving = freshReports.compactMapValues { $0.network?.serving }
-    let others = serving.filter { $0.key != name }.values
-    for pool in serving[name]?.livePools ?? []
-    where !others.isEmpty && others.allSatisfy({ $0.deadPools.contains(pool) }) {
-      let servers = plan.balancer?.pools.first { $0.name == pool }?.servers ?? []
-      if servers.contains(where: { $0.endpoint.address.isLoopback }) { continue }
-      return "no other member reaches a server of pool \(pool)"
-    }
-    return state.suspicions.filter { $0.key != name }.map { "\($0.key) cannot serve clients: \($0.value)" }.min()
-  }
-
-  /// An older release does not respond, and is no obstacle.
-  private func keepsServers(without name: NodeName, _ agent: any RunningAgent) async -> Bool {
-    func count(of peer: NodeName) async -> Int? {
-      await peers.request(HostWatch.Command.countLiveServers, of: peer, timeout: .seconds(2))?.decoded(as: Int.self)
-    }
-    guard let own = await agent.sources().zone, own.silent + own.starting > 0, let needed = await count(of: name),
-      needed > own.alive
-    else { return true }
-    for peer in place.reachable.subtracting([name]) where await count(of: peer) ?? needed >= needed { return true }
-    return false
   }
 }

@@ -34,6 +34,7 @@ extension ApplyOrders {
       draft.removed = (installed?.files ?? [:]).keys.filter { bundle?.removes($0) == true && !secrets.contains($0) }
         .sorted()
       draft.isRollback = true
+      draft.warnings = agent.configurations.warnings(ofRestoring: text)
       keepCertificates(in: &draft, running: running.bytes, installed: installed, always: !mayRestoreCertificates)
       return draft
     }

@@ -97,7 +97,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     bundle.replaces = Array(([before.digest] + (installed?.replaces ?? [])).prefix(Version.maximumAncestorCount))
     let content = StaticContent(of: bundle, after, in: place.directory)
     let earlier = installed.map { StaticContent(of: $0, before, in: place.directory) }
-    warnings += try Self.check(content, since: earlier, draft)
+    warnings += try draft.judge(content.risks(since: earlier))
     if node.isSettled, earlier?.directoryModes == content.directoryModes, running.bytes == bundle.main.bytes,
       installed?.main.bytes == running.bytes,
       installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : [],
@@ -108,20 +108,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
     let scope = try scope(from: before, to: after, bundle, node.record)
-    if !draft.terms.isForced { try await refuseUsedAddresses(from: before, to: after, agent) }
-    if !draft.terms.isForced, !draft.isRollback, !node.record.isBehind, draft.watch != .zero {
-      try LostEndpoints(from: before, to: after).refuseLikelyMistakes()
-      try refuseHolderChanges(from: before, to: after)
-      try before.refuseReachChanges(to: after)
-    }
-    if draft.base == nil, !draft.isRollback {
-      warnings += try await DroppedKeys.check(bundle, after, isForced: draft.terms.isForced, place, agent)
-    }
-    // A member that catches up only repeats a committed version.
-    if !node.record.isBehind, let losses = await TLSLosses(from: installed, to: bundle, in: place.directory, agent) {
-      warnings += try losses.check(draft, after)
-    }
-    warnings += try MovedMembers(in: bundle, place).check(draft, isBehind: node.record.isBehind)
+    warnings += try await preflight(draft, ConfigurationChange(from: before, to: after), bundle, node.record, agent)
     var version = Version(after: node.heads)
     version.watch = try Self.watch(of: scope, asked: draft.watch)
     let scripts = ChangedScripts(from: before, to: after) { path in
@@ -131,14 +118,15 @@ struct ApplyOrders: ClusterReading, Sendable {
       if draft.watch == nil { version.watch = max(version.watch, scripts.watch) }
       warnings += scripts.warnings(watch: version.watch)
     }
-    if version.watch > .zero, !draft.terms.isForced, !draft.isRollback { try await refuseTrialWithoutHolder() }
+    if version.watch > .zero, !draft.terms.isForced, !draft.isRollback {
+      warnings += try draft.judge(await unreachableHolders())
+    }
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
     (version.author, version.time) = ("\(draft.by ?? "root")@\(plan.node)", Clock.unixNanoseconds / 1_000_000_000)
     version.content = try place.store.put(bundle)
     version.signature = Hexadecimal.text(signing.sign(Array(version.signedText.utf8)))
     var terms = draft.terms
     terms.isStaged = !before.movesAddresses(to: after) && !before.changesReach(to: after)
-    warnings += before.interruptions(by: after)
     let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running, agent)
     if outcome.kind == .undone { warnings += await driver.undoCopiesOnPeers(of: version) }
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
@@ -162,36 +150,6 @@ struct ApplyOrders: ClusterReading, Sendable {
     return report.answer
   }
 
-  /// Returns warnings.
-  private static func check(_ content: StaticContent, since earlier: StaticContent?, _ draft: Draft) throws -> [String]
-  {
-    var warnings: [String] = []
-    if case let closed = Set(content.unreadable).subtracting(earlier?.unreadable ?? []).sorted(), !closed.isEmpty {
-      let problem = "the balancer has no permission to read \(closed.shortList), so clients would get 403"
-      guard draft.terms.isForced || draft.base != nil else {
-        throw Refusal(
-          .conflict, problem,
-          advice: "run `chmod a+rX` on public files, and move secrets out of the static root; or override with --force",
-          override: "--force")
-      }
-      warnings.append(problem)
-    }
-    guard !draft.terms.isForced, !draft.isRollback, draft.base == nil else { return warnings }
-    if case let outdated = content.outdatedCopies(since: earlier), !outdated.isEmpty {
-      throw Refusal(
-        .conflict,
-        "these compressed copies are older than their originals, yet other members would serve them: \(outdated.shortList)",
-        advice: "compress them again or delete them, or override with --force", override: "--force")
-    }
-    if let root = content.emptiedRoot(since: earlier) {
-      throw Refusal(
-        .conflict, "the static root \(root) has no files left, so clients would get 404",
-        advice: "restore its files by running afloat apply on another member, or override with --force",
-        override: "--force")
-    }
-    return warnings
-  }
-
   private func unchanged(_ serial: Int, warnings: [String], _ agent: any RunningAgent) async -> APIApplyAnswer {
     var answer = APIApplyAnswer(.unchanged, "no changes: the members already run version \(serial)", serial: serial)
     answer.warnings = place.directory.undoneEdits.suffix(3).map {
@@ -202,23 +160,6 @@ struct ApplyOrders: ClusterReading, Sendable {
     answer.warnings += sources.conditions.filter { $0.code == .certificateUnusable }.map(\.message)
     answer.warnings += sources.configuration.voidAccessRules.keys.sorted().fittingFrame
     return answer
-  }
-
-  /// Only a holder has clients, so a trial without it would pass a version that fails them.
-  private func refuseTrialWithoutHolder() async throws {
-    func absent() -> (vip: String, holder: NodeName)? {
-      let present = place.reachable.union([plan.node])
-      return (controls.view.elector?.vips ?? []).compactMap { vip in vip.holder.map { (vip.name, $0) } }
-        .first { !present.contains($0.1) }
-    }
-    // An agent that has just started connects within moments.
-    for _ in 0..<30 where absent() != nil { try await Task.sleep(for: .milliseconds(100)) }
-    guard let (vip, holder) = absent() else { return }
-    throw Refusal(
-      .conflict,
-      "\(holder) holds VIP \(vip), but its agent is unreachable, so the trial could not test the change with clients",
-      advice: "check TCP port \(plan.cluster.group.port) between \(plan.node) and \(holder), or override with --force",
-      override: "--force")
   }
 
   /// The files that other members keep. Nil if a member has lost or edited a file that a new version would restore or load.
@@ -238,8 +179,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     of draft: Draft, _ bundle: Bundle, _ next: Configuration.Cluster, _ record: ApplyRecord, installed: Bundle?
   ) throws {
     guard let base = draft.base else {
-      let kept = draft.terms.isForced ? place.reachable : Set(plan.cluster.members.map(\.name))
-      guard let dropped = kept.subtracting(next.members.map(\.name)).min() else { return }
+      guard let dropped = place.reachable.subtracting(next.members.map(\.name)).min() else { return }
       throw Refusal(
         .conflict, "the running member \(dropped) is missing from cluster.members",
         advice: "add it, or run afloat members remove \(dropped) first")

@@ -1,32 +1,33 @@
 // Changes of `serve` and of direct listeners that reset connections, or that members cannot load one after the other.
 
+internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Primitives
 internal import Settings
 
 extension Configuration {
-  /// Clients connect again at once, so no trial would notice.
-  func refuseSteeringChanges(to after: Configuration) throws {
-    func refusal(_ cause: String) -> Refusal {
-      Refusal(.conflict, cause, advice: "choose a quiet time, then override with --force", override: "--force")
-    }
-    if let cause = endsOfSharing(in: after).first { throw refusal(cause) }
+  /// Clients connect again at once, so no trial would notice. No member can see whether the routers are ready for BGP.
+  func interruptions(by after: Configuration) -> [Risk] {
+    var causes: [String] = endsOfSharing(in: after)
     for (direct, proxied, way) in [(self, after, "from"), (after, self, "to")] {
       let binds = proxied.listeners.flatMap(\.bind)
       let addresses = Set(proxied.vips.flatMap(\.addresses).map(\.address))
       for endpoint in direct.directTCPEndpoints where addresses.contains(endpoint.address) {
         if binds.contains(where: { $0.port == endpoint.port && $0.address.receives(at: endpoint.address) }) {
-          throw refusal("\(endpoint) changes \(way) `mode: direct`, which interrupts its connections")
+          causes.append("\(endpoint) changes \(way) `mode: direct`, which interrupts its connections")
         }
       }
     }
-  }
-
-  /// Warnings.
-  func interruptions(by after: Configuration) -> [String] {
-    let move = "an address changes to another VIP; if that VIP has another holder, its open connections are reset"
-    return endsOfSharing(in: after) + (movesAddresses(to: after) ? [move] : [])
+    let routed: [Risk] = vips.filter { old in
+      after.vips.contains { $0.name == old.name && (old.bgp == nil) != ($0.bgp == nil) }
+    }.map {
+      Risk(
+        .trafficInterrupted,
+        "VIP \($0.name) changes \($0.bgp == nil ? "to" : "from") `reach: bgp`, which interrupts its traffic",
+        remedy: "keep it until the routers are prepared")
+    }
+    return routed + causes.map { Risk(.trafficInterrupted, $0, remedy: "leave it for a quiet time") }
   }
 
   private func endsOfSharing(in after: Configuration) -> [String] {
@@ -38,7 +39,7 @@ extension Configuration {
   /// While members know an address under different VIPs it has two holders, so they must all change at once.
   func movesAddresses(to after: Configuration) -> Bool { sharesAddress(with: after) { $0.name != $1.name } }
 
-  /// No planned move is possible during a change to or from BGP or steering, so all members change at once.
+  /// No planned move is possible during a change of `reach` or steering, so all members change at once.
   func changesReach(to after: Configuration) -> Bool { sharesAddress(with: after) { !$0.isReached(like: $1) } }
 
   private func sharesAddress(with after: Configuration, where differ: (VIPConfiguration, VIPConfiguration) -> Bool)
@@ -59,5 +60,6 @@ extension VIPConfiguration {
   func isReached(like other: VIPConfiguration) -> Bool {
     (bgp == nil) == (other.bgp == nil) && servesAll == other.servesAll && isOnEveryVoter == other.isOnEveryVoter
       && steering?.hasDirectListeners == other.steering?.hasDirectListeners
+      && reach?.kind == other.reach?.kind
   }
 }

@@ -147,10 +147,12 @@ struct DebianCluster {
 
   // MARK: Tools and files
 
-  /// Runs a program of PostgreSQL as its user. The agent limits the time.
-  func runTool(_ name: String, _ arguments: [String]) throws(HookEnd) {
+  static let longestTool: TimeSpan = .seconds(7 * 24 * 3600)
+
+  /// Runs a program of PostgreSQL as its user. The agent limits the time of a hook.
+  func runTool(_ name: String, _ arguments: [String], within limit: TimeSpan = longestTool) throws(HookEnd) {
     try Self.run(
-      "/usr/sbin/runuser", ["-u", "postgres", "--", "\(programs)/\(name)"] + arguments, within: .seconds(7 * 24 * 3600),
+      "/usr/sbin/runuser", ["-u", "postgres", "--", "\(programs)/\(name)"] + arguments, within: limit,
       as: name)
   }
 

@@ -127,26 +127,29 @@ struct SettingsFiles {
     guard cluster.session.refusedSettings == nil, Array(text.utf8) != (try? Files.read(settingsFile)) ?? [] else {
       return false
     }
-    for (name, list) in wanted where name.hasSuffix("_preload_libraries") {
-      guard let missing = cluster.process.missingLibraries(in: list, inPlugins: name == "local_preload_libraries").first
-      else {
-        continue
-      }
-      // No text is remembered, so the list applies as soon as the library is there.
-      cluster.session.refusedSettings = ("", missing)
-      return false
-    }
-    do throws(HookEnd) {
-      if let obstacle = cluster.process.obstacles(among: { name in wanted.last { $0.name == name }?.value }).first {
-        throw .notHere(obstacle)
-      }
-      let file = ["--config-file=/dev/null", "-D", cluster.configuration]
-      try cluster.runTool("postgres", ["-C", "port"] + file + wanted.flatMap { ["-c", "\($0.name)=\($0.value)"] })
-    } catch {
-      cluster.session.refusedSettings = (text, error.reason)
-      return false
-    }
+    // No text is remembered for a library, so the list applies as soon as the library is there.
+    cluster.session.refusedSettings =
+      missingLibrary(in: wanted).map { ("", $0) } ?? error(in: wanted).map { (text, $0) }
+    guard cluster.session.refusedSettings == nil else { return false }
     return try cluster.write(settingsFile, text, mode: 0o640, isTheirs: true)
+  }
+
+  func missingLibrary(in wanted: [(name: String, value: String)]) -> String? {
+    wanted.filter { $0.name.hasSuffix("_preload_libraries") }
+      .flatMap { cluster.process.missingLibraries(in: $0.value, inPlugins: $0.name == "local_preload_libraries") }.first
+  }
+
+  func error(in wanted: [(name: String, value: String)], within limit: TimeSpan = DebianCluster.longestTool) -> String?
+  {
+    if let obstacle = cluster.process.obstacles(among: { name in wanted.last { $0.name == name }?.value }).first {
+      return obstacle
+    }
+    let file = ["--config-file=/dev/null", "-D", cluster.configuration]
+    do {
+      try cluster.runTool(
+        "postgres", ["-C", "port"] + file + wanted.flatMap { ["-c", "\($0.name)=\($0.value)"] }, within: limit)
+    } catch { return error.reason }
+    return nil
   }
 
   private func writeAccess() throws(HookEnd) -> Bool {

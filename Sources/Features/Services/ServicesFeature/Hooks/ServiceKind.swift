@@ -1,10 +1,12 @@
 // Everything in which the kinds of services differ on the agent's side. Each kind has one type in this file.
 
+internal import APIModel
 internal import AgentKit
 package import Control
 internal import FoundationEssentials
 internal import Kernel
 internal import PostgreSQL
+internal import Primitives
 package import Services
 
 protocol ServiceKind: Sendable {
@@ -14,6 +16,9 @@ protocol ServiceKind: Sendable {
   var canRestart: Bool { get }
   /// Positions are bytes, so their difference is a lag.
   var countsBytes: Bool { get }
+  /// The changes that would not work on this node. May block for seconds.
+  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+    -> [Risk]
 
   func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
     -> any ServiceHooks
@@ -59,6 +64,16 @@ private struct UnitKind: ServiceKind {
   func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
     -> any ServiceHooks
   { try UnitHooks(service, runFolder: context.runDirectory) }
+
+  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+    -> [Risk]
+  {
+    let added: [String] = service.units.filter { old?.units.contains($0) != true }
+    guard !added.isEmpty, let runner: ServiceProgramRunner = try? ServiceProgramRunner() else { return [] }
+    let states: [UnitState]? = try? Systemd(path: "/usr/bin/systemctl", runner: runner).look(
+      at: added, within: .seconds(3))
+    return (states ?? []).compactMap(\.reasonNotToStart).map { Risk(.serviceBroken, $0) }
+  }
 }
 
 // MARK: kind: run
@@ -71,6 +86,11 @@ private struct ProgramKind: ServiceKind {
   func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
     -> any ServiceHooks
   { try ProgramHooks(service, OperatorPrograms(service), .init(members, context)) }
+
+  /// Every reload refuses a missing program.
+  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+    -> [Risk]
+  { [] }
 }
 
 package struct OperatorPrograms: HookProgram {
@@ -101,6 +121,13 @@ private struct PostgreSQLKind: ServiceKind {
   let marksEachStart = true
   let canRestart = true
   let countsBytes = true
+
+  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+    -> [Risk]
+  {
+    let check: ChangeCheck = ChangeCheck(service, since: old, cluster)
+    return check.errors.map { Risk(.serviceBroken, $0) } + check.warnings.map { Risk(.serviceUnready, $0) }
+  }
 
   func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
     -> any ServiceHooks

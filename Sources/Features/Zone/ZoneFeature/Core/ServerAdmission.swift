@@ -1,5 +1,6 @@
 // Judges the drain of a zone's server by the shares of its labels and by the pools that it would leave empty.
 
+internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Primitives
@@ -13,12 +14,10 @@ struct ServerAdmission {
   /// The server asks by itself, and learns no names of others.
   var isOwnRequest: Bool
 
-  /// Nil if the drain is admitted.
-  func refusal(of name: NodeName, losses: @autoclosure () -> [PoolLoss]) -> Refusal? {
+  func risks(of name: NodeName, losses: @autoclosure () -> [PoolLoss]) -> [Risk] {
     let labels = servers.first { $0.name == name }?.labels.value ?? []
     let shared = labels.filter { shares[$0] != nil }
     let groups: [String?] = labels.isEmpty ? [nil] : shared.isEmpty ? labels : shared
-    let remedy = "override with \(Refusal.drainOverride)\(isOwnRequest ? " on a core member" : "")"
     for label in groups {
       let group = servers.filter { record in
         label.map { record.labels.value.contains($0) } ?? record.labels.value.isEmpty
@@ -26,12 +25,14 @@ struct ServerAdmission {
       let drained = group.filter { $0.drain.value != nil }.map(\.name.text).sorted()
       let share = label.flatMap { shares[$0] } ?? .count(usualLimit)
       guard drained.count >= share.limit(of: group.count) else { continue }
-      return Refusal(
-        ofDrain: name,
-        "\(drained.count) of \(group.count) servers \(label.map { "with label \($0)" } ?? "without labels") "
-          + "\(drained.count == 1 ? "is" : "are") draining or drained already\(isOwnRequest ? "" : " (\(drained.shortList))"), and "
-          + "cluster.max_draining allows \(share)", advice: "wait until one of them is undrained, or \(remedy)")
+      return [
+        Risk(
+          .drainLimit,
+          "\(drained.count) of \(group.count) servers \(label.map { "with label \($0)" } ?? "without labels") "
+            + "\(drained.count == 1 ? "is" : "are") draining or drained already\(isOwnRequest ? "" : " (\(drained.shortList))"), and "
+            + "cluster.max_draining allows \(share)", remedy: "wait until one of them is undrained")
+      ]
     }
-    return PoolLoss.refusal(ofDrain: name, losses(), remedy: remedy)
+    return losses().compactMap(\.risk)
   }
 }

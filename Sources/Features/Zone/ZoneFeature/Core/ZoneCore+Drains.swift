@@ -1,6 +1,7 @@
 // Drains of the zone's servers. They stand in the register, and each core member reports on each of them apart, since one report
 // could not hold a thousand.
 
+internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Intents
@@ -51,19 +52,20 @@ extension ZoneCore {
     return "\(plan.node) cannot reach \(unheard.shortList), which may keep sending clients to the drained node"
   }
 
-  /// Nil if the drain is admitted.
-  func refusal(ofDrain node: NodeName, from origin: NodeName) -> Refusal? {
+  func risks(ofDrain node: NodeName, from origin: NodeName) -> [Risk] {
     if let isolation {
       let remedy =
         origin == node
-        ? "this server cannot reach any member on the majority side; a core member can override"
-        : "run this on a member on the majority side, or override"
-      return Refusal(ofDrain: node, isolation, advice: "\(remedy) with \(Refusal.drainOverride)")
+        ? "this server cannot reach any member on the majority side: fix that"
+        : "run this on a member on the majority side"
+      return [Risk(.memberUnaware, isolation, remedy: remedy)]
     }
     if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
-      return Refusal(
-        ofDrain: node, "\(older) runs a version without zone support, and would keep sending clients to \(node)",
-        advice: "upgrade \(older), or run `afloat server \(entry.pool)/\(entry.server) drain`")
+      return [
+        Risk(
+          .memberUnaware, "\(older) runs a version without zone support, and would keep sending clients to \(node)",
+          remedy: "upgrade \(older), run `afloat server \(entry.pool)/\(entry.server) drain`")
+      ]
     }
     let core = zone.plan.reserved.names
     let servers = zone.register.servers.filter {
@@ -72,7 +74,7 @@ extension ZoneCore {
     return ServerAdmission(
       servers: servers, shares: plan.drainShares, usualLimit: plan.maximumDraining, isOwnRequest: origin == node
     )
-    .refusal(of: node, losses: drainView.losses(of: node, for: origin))
+    .risks(of: node, losses: drainView.losses(of: node, for: origin))
   }
 
   func progress(of node: NodeName) -> DrainProgress {

@@ -25,14 +25,11 @@ struct TLSLosses {
     rows = await agent.sources().certificates
   }
 
-  /// Returns warnings of the losses that the operator has accepted, or that the trial will judge.
-  func check(_ draft: ApplyOrders.Draft, _ after: Configuration) throws -> [String] {
-    var warnings: [String] = []
-    func note(_ problem: String, _ advice: String, isAccepted: Bool = false) throws {
-      guard draft.terms.isForced || draft.base != nil || isAccepted else {
-        throw Refusal(.conflict, problem, advice: "\(advice), or override with --force", override: "--force")
-      }
-      warnings.append(problem)
+  /// The warnings name the losses that are intended, or that the trial will judge.
+  func check(_ after: Configuration, isRollback: Bool) -> (risks: [Risk], warnings: [String]) {
+    var (risks, warnings): ([Risk], [String]) = ([], [])
+    func note(_ kind: RiskKind, _ problem: String, _ advice: String, isAccepted: Bool = false) {
+      if isAccepted { warnings.append(problem) } else { risks.append(Risk(kind, problem, remedy: advice)) }
     }
     for old in (try? Configuration.parse(installed.main.bytes, file: directory.file))?.listeners ?? [] {
       let new =
@@ -42,24 +39,25 @@ struct TLSLosses {
       let served = files(of: tls, in: bundle)
       for (file, names) in lostNames(of: old.name, from: was, to: tls) {
         // A wrong replacement goes on to the trial, which also restores this member's file.
-        try note(
-          "listener \(old.name) loses its certificate for \(names.shortList), which was in \(file)",
-          advice(keeping: file, of: names, tls), isAccepted: draft.watch == .zero || served[file] != nil)
+        note(
+          .certificateLost, "listener \(old.name) loses its certificate for \(names.shortList), which was in \(file)",
+          advice(keeping: file, of: names, tls), isAccepted: served[file] != nil)
       }
       if case let serials = readmitted(from: was, to: tls), !serials.isEmpty {
-        try note(
+        note(
+          .trustLost,
           "listener \(old.name) would admit revoked client certificates again, with the serial numbers \(serials.shortList)",
           "keep the current client_crl", isAccepted: replacesAuthorities(from: was, to: tls))
       }
-      guard draft.isRollback else { continue }
+      guard isRollback else { continue }
       for name in served.keys.sorted() + [tls.clients?.revocations.flatMap(directory.name)].compactMap(\.self) {
         guard let present = installed.files[name]?.bytes, let next = bundle.files[name]?.bytes, present != next,
           reader.facts(of: next, entry: nil).hasExpired
         else { continue }
-        try note("the earlier \(name) has expired", "apply a valid file instead")
+        note(.trustLost, "the earlier \(name) has expired", "apply a valid file instead")
       }
     }
-    return warnings.fittingFrame
+    return (risks, warnings)
   }
 
   private func advice(keeping place: String, of names: [String], _ tls: ListenerTLS) -> String {

@@ -1,0 +1,143 @@
+// A move that has passed its preflight. The dry run prints it, and the command carries it out.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct PlannedMove {
+  private enum Mover {
+    case service(ServiceConfiguration, any ServiceControl)
+    case holder(NodeName)
+  }
+
+  /// This node's view may lag behind the holder's, as after an undrain or another move.
+  private static let viewLag: TimeSpan = .milliseconds(1_200)
+
+  let preflight: Preflight
+  private let request: APIMoveRequest
+  private let agent: APIEnvironment
+  private let mover: Mover
+  /// These warnings hold for every such move, so only the dry run has them.
+  private let expected: [String]
+
+  init(_ request: APIMoveRequest, _ agent: APIEnvironment) async throws {
+    let file: Configuration = agent.configuration
+    let service: ServiceConfiguration? =
+      file.services.first { $0.name == request.vip } ?? file.services.first { $0.vip == request.vip }
+    let target: NodeName = try Self.target(of: request, isService: service != nil, file)
+    var (steps, risks): ([String], [Risk])
+    if let service, let services: any ServiceControl = agent.services {
+      risks = try services.risks(ofMoving: service, to: target, await agent.sources())
+      steps = [
+        services.leader(of: service.name).map { "\($0) stops leading \(service.name)" }, "\(target) is promoted",
+        service.vip.map { "VIP \($0) moves to \(target)" },
+      ].compactMap(\.self)
+      mover = .service(service, services)
+    } else {
+      let (vip, holder): (VIPStatus, NodeName) = try await Self.awaitMovable(request.vip, to: target, agent)
+      risks = await agent.sources().tunnelRisks(ofMoving: vip, to: target)
+      risks += await agent.parts.risks(of: .move(vip, to: target))
+      steps = ["\(holder) hands VIP \(vip.name) to \(target), which announces it"]
+      if risks.allSatisfy({ $0.kind == .successorFaulty }) {
+        steps.append("open connections stay where they are until they close")
+      }
+      mover = .holder(holder)
+    }
+    if let vip: String = service.map(\.vip) ?? request.vip {
+      risks = await agent.parts.risks(of: .rerouting([vip], to: target)) + risks
+    }
+    preflight = Preflight(steps: steps, warnings: try RiskJudge(.move, isForced: request.force == true).judge(risks))
+    expected = risks.filter { $0.kind == .connectionsReset }.map(\.cause)
+    (self.request, self.agent) = (request, agent)
+  }
+
+  /// The holder does the work, wherever the move was asked for.
+  func carryOut() async throws -> APIMoveAnswer {
+    var answer: APIMoveAnswer
+    switch mover {
+    case .service(let service, let services): answer = try await services.move(service, request)
+    case .holder(agent.node): answer = try await agent.controls.move(request)
+    case .holder(let holder):
+      guard let others: any OtherMembers = agent.others else {
+        preconditionFailure("only members of a cluster hold VIPs")
+      }
+      answer = try await others.forwardMove(request, to: holder)
+    }
+    let warnings: [String] = preflight.warnings.filter { !expected.contains($0) } + (answer.warnings ?? [])
+    answer.warnings = warnings.isEmpty ? nil : warnings
+    return answer
+  }
+
+  private static func target(of request: APIMoveRequest, isService: Bool, _ file: Configuration) throws(Refusal)
+    -> NodeName
+  {
+    guard isService || file.vips.contains(where: { $0.name == request.vip }) else {
+      let known: String = file.vips.map(\.name).joined(separator: ", ")
+      let services: String = file.services.map(\.name).joined(separator: ", ")
+      throw Refusal(
+        .notFound,
+        "there is no VIP \(services.isEmpty ? "" : "or service ")\(request.vip)"
+          + "\(known.isEmpty ? "" : " (VIPs are \(known)\(services.isEmpty ? "" : "; services are \(services)"))")")
+    }
+    let members: [NodeName] = (file.cluster?.members ?? []).map(\.name)
+    if let member: NodeName = members.first(where: { $0.text == request.to }) { return member }
+    let known: String = members.map(\.text).joined(separator: ", ")
+    throw Refusal(.notFound, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
+  }
+
+  private static func awaitMovable(_ name: String, to target: NodeName, _ agent: APIEnvironment) async throws -> (
+    VIPStatus, NodeName
+  ) {
+    let deadline: Instant = Clock.monotonic + viewLag
+    while true {
+      let view: NodeView = agent.controls.view
+      guard let elector: ElectorStatus = view.elector else {
+        throw Refusal(.unavailable, "the elector of this node is not running, so the holder of \(name) is not known")
+      }
+      guard let vip: VIPStatus = elector.vips.first(where: { $0.name == name }), let holder: NodeName = vip.holder
+      else {
+        throw Refusal(.conflict, "\(name) has no holder, so there is nothing to move; see afloat status")
+      }
+      if holder == target { throw Refusal(.conflict, "\(target) already holds \(name)") }
+      guard let why: String = MoveAdvice.obstacle(toMoving: vip, to: target, view) else { return (vip, holder) }
+      guard Clock.monotonic < deadline else {
+        throw Refusal(
+          .conflict, MoveAdvice.words(name, to: target, why: why, elector, agent.configuration.cluster?.members ?? []))
+      }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+  }
+}
+
+extension APISources {
+  /// Only one end of a broken link has the condition. A shared VIP may leave a holder that is to blame.
+  fileprivate func tunnelRisks(ofMoving vip: VIPStatus, to target: NodeName) -> [Risk] {
+    guard let file: VIPConfiguration = configuration.vips.first(where: { $0.name == vip.name }), file.usesOffers else {
+      return []
+    }
+    func failure(at ends: NodeName?...) -> Condition? {
+      ends.compactMap { $0.flatMap { conditions.first(.steeringFailing, of: .node($0.text)) } }.first
+    }
+    let cutOff: NodeName? = brokenTunnels[vip.name]?[target]
+    if file.isOnEveryVoter, let broken: Condition = failure(at: target, cutOff == vip.holder ? nil : cutOff) {
+      return [
+        Risk(
+          .sharedTunnelBroken, "moving \(vip.name) would reset the other members' connections: \(broken.message)",
+          remedy: broken.remedy ?? "fix that first")
+      ]
+    }
+    if !file.isOnEveryVoter, cutOff != nil, let broken: Condition = failure(at: target, cutOff) {
+      return [
+        Risk(
+          .tunnelBroken, "moving \(vip.name) would reset its connections: \(broken.message)",
+          remedy: "fix that, choose another node")
+      ]
+    }
+    return failure(at: target, vip.holder).map {
+      [Risk(.connectionsReset, "open connections may be reset: \($0.message)")]
+    } ?? []
+  }
+}

@@ -1,0 +1,173 @@
+// Hands one VIP or service to each standby in turn, and back. A standby has served if it keeps the VIP, fails no check that the
+// original holder passes, and responds at every port at which the original holder did.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct Drill: ClusterReading, Sendable {
+  private struct Baseline {
+    var open: Set<Endpoint> = []
+    var bad: Checks = Checks()
+  }
+
+  private static let interval: Duration = .milliseconds(200)
+  /// So many probes in a row must be lost.
+  private static let lossLimit: Int = 3
+  /// A hook may have to start the program behind a port, and a cloud has to follow.
+  private static let startTime: TimeSpan = .seconds(10)
+  private static let cloudTime: TimeSpan = .seconds(90)
+  /// The original holder may need a while to become eligible again, as a former leader does.
+  private static let returnTime: TimeSpan = .seconds(30)
+  /// A former holder cannot probe the VIP until its address or its route is gone.
+  private static let baselineAttempts: Int = 15
+
+  let cluster: Cluster
+  let agent: any RunningAgent
+  let name: String
+  let watch: TimeSpan
+
+  private var service: ServiceConfiguration? { plan.services.first { $0.name == name } }
+  private var vip: VIPConfiguration? { plan.cluster.vips.first { $0.name == (service.map(\.vip) ?? name) } }
+  private var status: VIPStatus? { vip.flatMap { vip in controls.view.elector?.vips.first { $0.name == vip.name } } }
+  private var holder: NodeName? {
+    service == nil ? status?.holder : agent.parts.first(offering: (any ServiceControl).self)?.leader(of: name)
+  }
+
+  func run() async -> APIDrill {
+    guard let origin: NodeName = holder else {
+      return APIDrill(name: name, error: "\(name) has no holder (see afloat status)")
+    }
+    if intents.drain(of: origin) != nil || service == nil && status?.eligible.contains(origin) != true {
+      return APIDrill(
+        name: name, error: "\(name) could not return to \(origin), which is not eligible (see afloat status)")
+    }
+    var baseline: Baseline = Baseline(bad: badChecks(of: origin))
+    for attempt in 0..<Self.baselineAttempts where attempt < Self.lossLimit || baseline.open.isEmpty {
+      if attempt >= Self.lossLimit { try? await Task.sleep(for: Self.interval) }
+      baseline.open.formUnion(await probe(origin).open)
+    }
+    let standbys: [NodeName] = plan.cluster.members.filter { $0.role == .voter && $0.name != origin }.map(\.name)
+    var lines: [APIDrill.Member] = []
+    var isOver: Bool = false
+    for member in standbys.sorted() where service?.postgresql.neverPromoted.contains(member) != true {
+      if isOver || Task.isCancelled || intents.drain(of: member) != nil {
+        lines.append(
+          .init(member.text, .skipped, isOver || Task.isCancelled ? "the drill has ended early" : "it is drained"))
+      } else if let cause: String = await knownFault(of: member) {
+        lines.append(.init(member.text, .failed, cause))
+      } else if let cause: String = await Task(operation: { await move(to: member) }).value {
+        lines.append(.init(member.text, .failed, cause))
+        isOver = holder == member || holder == nil
+      } else {
+        lines.append(await judge(member, baseline, for: watch))
+        isOver = lines.last?.result != .served
+      }
+    }
+    let hasStandby: Bool = lines.contains { $0.result == .served }
+    // A new task does not inherit the cancellation.
+    let last: Baseline? = Task.isCancelled ? nil : baseline
+    lines.append(await Task { await handBack(to: origin, last) }.value)
+    let failed: [String] = lines.filter { $0.result == .failed }.map(\.node)
+    let doubt: String? =
+      Task.isCancelled ? "the agent's stop has ended the drill" : hasStandby ? nil : "\(name) has no standby"
+    return APIDrill(
+      name: name, members: lines, error: failed.isEmpty ? doubt : "\(failed.shortList) could not serve \(name)")
+  }
+
+  /// `afloat move` only warns of these.
+  private func knownFault(of member: NodeName) async -> String? {
+    guard service == nil, let status else { return nil }
+    return await agent.parts.risks(of: .move(status, to: member)).first { $0.kind == .successorFaulty }?.cause
+  }
+
+  /// Returns the refusal.
+  private func move(to member: NodeName, isForced: Bool = false) async -> String? {
+    var request: APIMoveRequest = APIMoveRequest(vip: name, to: member.text)
+    request.force = isForced
+    do { _ = try await agent.move(request) } catch { return "\(error)" }
+    for _ in 0..<50 where holder != member { try? await Task.sleep(for: .milliseconds(20)) }
+    return nil
+  }
+
+  /// Without a `baseline` the agent is stopping, and must not wait.
+  private func handBack(to origin: NodeName, _ baseline: Baseline?) async -> APIDrill.Member {
+    let deadline: Instant = Clock.monotonic + (baseline == nil ? .seconds(1) : Self.returnTime)
+    var refusal: String?
+    while holder != origin, Clock.monotonic < deadline {
+      refusal = await move(to: origin, isForced: service == nil)
+      if intents.drain(of: origin) != nil { break }
+      if refusal != nil { try? await Task.sleep(for: .seconds(1)) }
+    }
+    if let refusal, holder != origin {
+      return .init(origin.text, .failed, "\(name) stays on \(holder?.text ?? "no node"): \(refusal)")
+    }
+    guard let baseline else { return .init(origin.text, .skipped, "the drill has ended early") }
+    var line: APIDrill.Member = await judge(origin, baseline, for: .zero)
+    if line.result == .served { line.detail = "it has \(name), as before the drill" }
+    return line
+  }
+
+  private func judge(_ member: NodeName, _ baseline: Baseline, for watch: TimeSpan) async -> APIDrill.Member {
+    func failure(_ cause: String) -> APIDrill.Member { .init(member.text, .failed, cause) }
+    func list(_ ends: Set<Endpoint>) -> String { ends.map(\.description).sorted().shortList }
+    let began: Instant = Clock.monotonic
+    var losses: Int = 0
+    repeat {
+      let bad: Checks = badChecks(of: member).subtracting(baseline.bad)
+      if !bad.isEmpty {
+        let names: String = Checks.named.filter { !bad.isDisjoint(with: $0.check) }.map(\.name).shortList
+        return failure(
+          bad.pathFault.map { "it \($0.predicate) (\($0.remedy))" }
+            ?? "it fails the check of its \(names) (run afloat events there)")
+      }
+      guard holder == member else { return failure("it did not keep \(name) (run afloat events there)") }
+      var doubt: String? = await unconfirmedReach()
+      if doubt == nil, !baseline.open.isEmpty {
+        let found: DrillProbe.Result = await probe(member)
+        let missing: Set<Endpoint> = baseline.open.subtracting(found.open)
+        let isLost: Bool =
+          !missing.isDisjoint(with: found.dropped)
+          || vip?.onChange == nil && service == nil && !missing.isDisjoint(with: found.refused)
+        losses = isLost ? losses + 1 : 0
+        if !missing.isEmpty {
+          doubt =
+            found.isEmpty
+            ? "no other member can probe \(list(missing))"
+            : "its peers cannot reach \(list(missing)) (run afloat doctor there)"
+        }
+      }
+      let elapsed: TimeSpan = Clock.monotonic - began
+      if let doubt, losses >= Self.lossLimit || elapsed >= watch + (vip?.reach == nil ? Self.startTime : Self.cloudTime)
+      {
+        return failure(doubt)
+      }
+      if doubt == nil, elapsed >= watch {
+        return .init(
+          member.text, .served,
+          "its checks pass, "
+            + (baseline.open.isEmpty ? "but no port could be probed" : "and it responds at \(list(baseline.open))"))
+      }
+    } while (try? await Task.sleep(
+      for: losses > 0 || Clock.monotonic - began < .seconds(1) ? Self.interval : .seconds(1))) != nil
+    return .init(member.text, .skipped, "the drill has ended early")
+  }
+
+  private func unconfirmedReach() async -> String? {
+    guard let vip, !vip.usesARP, let reach: APIReach = await agent.sources().reach[vip.name] else { return nil }
+    return reach.confirmed ? nil : reach.summary
+  }
+
+  private func probe(_ holder: NodeName) async -> DrillProbe.Result {
+    guard let vip else { return DrillProbe.Result() }
+    return await DrillProbe(cluster: cluster).ask(about: vip.name, besides: holder)
+  }
+
+  private func badChecks(of member: NodeName) -> Checks {
+    status.flatMap { controls.view.elector?.grades(for: $0).first { $0.member == member } }?.grades.bad ?? Checks()
+  }
+}

@@ -1,0 +1,74 @@
+// The routes of `afloat drill`, and this member's probes for the drills of others.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+
+actor DrillController: AgentPart, ClusterReading {
+  nonisolated let cluster: Cluster
+  private var running: Task<APIDrill, Never>?
+
+  init(_ cluster: Cluster) { self.cluster = cluster }
+
+  nonisolated func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.get(Endpoints.drillPlans) { _ in self.plans }
+    table.post(Endpoints.drill) { request, _ in try await self.drill(request, agent) }
+  }
+
+  nonisolated func receive(_ event: PeerEvent) {
+    guard case (.probeVIP(let vip), let reply)? = event.command(DrillProbe.Command.self) else { return }
+    reply.send(after: { try ChannelAnswer(encoding: await DrillProbe(cluster: self.cluster).run(at: vip)) })
+  }
+
+  /// The drill ends early, and returns the VIP.
+  func prepareStop() async -> Bool {
+    running?.cancel()
+    _ = await running?.value
+    return true
+  }
+
+  private nonisolated var plans: [APIDrillPlan] {
+    let plan: ClusterPlan = cluster.plan
+    let vips: [APIDrillPlan] = plan.cluster.vips.filter { vip in
+      !plan.services.contains { $0.vip == vip.name || $0.name == vip.name }
+    }.map {
+      APIDrillPlan(
+        name: $0.name, vip: nil, hooks: $0.hooks, cost: HandoverRisks(cluster: cluster).connectionLoss(of: $0))
+    }
+    return vips
+      + plan.services.map { service in
+        let own: [String] = (service.programs?.all ?? []).filter { $0.name != "check" }.map(\.path) + service.units
+        let ofVIP: [String] = plan.cluster.vips.first { $0.name == service.vip }?.hooks ?? []
+        return APIDrillPlan(
+          name: service.name, vip: service.vip, hooks: Set(own).sorted() + ofVIP,
+          cost: "each move of service \(service.name) disconnects its clients")
+      }
+  }
+
+  private func drill(_ request: APIDrillRequest, _ agent: any RunningAgent) async throws -> APIDrill {
+    let watch: Int64 = request.watchMilliseconds ?? APIDrillRequest.usualWatchMilliseconds
+    guard APIDrillRequest.watchMilliseconds.contains(watch) else {
+      throw Refusal(.invalid, "the watch must last from 1 s to 60 s")
+    }
+    guard plans.contains(where: { $0.name == request.name }) else {
+      throw Refusal(.notFound, "there is no VIP or service \(request.name)")
+    }
+    guard running == nil else { throw Refusal(.conflict, "another drill is under way") }
+    let drill: Drill = Drill(cluster: cluster, agent: agent, name: request.name, watch: .milliseconds(watch))
+    // A task of its own goes on when the client leaves.
+    let task: Task<APIDrill, Never> = Task { await drill.run() }
+    running = task
+    defer { running = nil }
+    let result: APIDrill = await task.value
+    controls.record("drill", subject: request.name, cause: result.error ?? "every member that was tried has served it")
+    return result
+  }
+}
+
+extension VIPConfiguration {
+  fileprivate var hooks: [String] {
+    guard case .program(let path)? = reach else { return [onChange].compactMap(\.self) }
+    return [onChange, path].compactMap(\.self)
+  }
+}

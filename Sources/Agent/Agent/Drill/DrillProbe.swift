@@ -1,0 +1,63 @@
+// Probes the ports at a VIP on request. The members' own rounds take 10 s to call a port closed, which is too long for a drill.
+
+internal import AgentKit
+internal import Control
+internal import Dispatch
+internal import Kernel
+internal import Primitives
+
+struct DrillProbe: ClusterReading {
+  enum Command: Codable, Sendable {
+    case probeVIP(String)
+  }
+
+  /// All lists are empty if the prober's packets for the VIP would stay on its own host.
+  struct Result: Codable, Sendable {
+    var open: [Endpoint] = []
+    var refused: [Endpoint] = []
+    var dropped: [Endpoint] = []
+
+    var isEmpty: Bool { open.isEmpty && refused.isEmpty && dropped.isEmpty }
+  }
+
+  private static let timeout: TimeSpan = .milliseconds(400)
+  /// Further addresses and ports of a VIP are not probed.
+  private static let maximumCount: Int = 64
+
+  let cluster: Cluster
+
+  /// Asks the members other than `holder` in turn, up to the first one that can probe. An earlier release does not respond.
+  func ask(about vip: String, besides holder: NodeName) async -> Result {
+    let others: [NodeName] = peers.connected.intersection(freshReports.keys).sorted()
+    for member in ([plan.node] + others).filter({ $0 != holder }).prefix(3) {
+      let result: Result? =
+        member == plan.node
+        ? await run(at: vip)
+        : await peers.request(Command.probeVIP(vip), of: member, timeout: .seconds(1))?.decoded(as: Result.self)
+      if let result, !result.isEmpty { return result }
+    }
+    return Result()
+  }
+
+  func run(at name: String) async -> Result {
+    guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }), vip.reach == nil else {
+      return Result()
+    }
+    let binds: [Endpoint] = (bindsOfVIPs ?? []) + freshReports.values.flatMap { $0.network?.servedPorts ?? [] }
+    let ofService: [UInt16] = plan.services.filter { $0.vip == name }.flatMap(\.ports)
+    let targets: [Endpoint] = vip.addresses.map(\.address).filter { Host.source(toward: $0) ?? $0 != $0 }.flatMap {
+      address in
+      Set(binds.filter { $0.address.receives(at: address) }.map(\.port) + ofService).sorted().map {
+        Endpoint(address: address, port: $0)
+      }
+    }
+    let outcomes: [Endpoint: PortProbe.Outcome] = await withCheckedContinuation { done in
+      DispatchQueue.global().async {
+        done.resume(returning: PortProbe.run(Array(targets.prefix(Self.maximumCount)), timeout: Self.timeout))
+      }
+    }
+    return Result(
+      open: targets.filter { outcomes[$0] == .open }, refused: targets.filter { outcomes[$0] == .refused },
+      dropped: targets.filter { outcomes[$0] == .unreachable })
+  }
+}

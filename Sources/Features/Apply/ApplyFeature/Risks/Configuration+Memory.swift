@@ -1,0 +1,43 @@
+// The responses that clients store, so that neither a failed trial nor a rollback takes them back.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Configuration {
+  func risksOfMemory(since before: Configuration) -> [Risk] {
+    listeners.flatMap { listener -> [Risk] in
+      let old: ListenerConfiguration? = before.listeners.first { $0.name == listener.name }
+      var stored: [String] = []
+      if let span: TimeSpan = listener.tls?.hsts, span > old?.tls?.hsts ?? .zero {
+        stored.append("`hsts`, and refuse plain HTTP for \(Elapsed.words(Double(span.milliseconds)))")
+      } else if !listener.securityHeaders.isSubset(of: old?.securityHeaders ?? []) {
+        stored.append("the header Strict-Transport-Security")
+      }
+      let new: [RouteConfiguration] = listener.routes.filter { route in
+        route.isPermanentRedirect
+          && old?.routes.contains { $0.action == route.action && $0.match == route.match } != true
+      }
+      if !new.isEmpty {
+        let time: String =
+          new.allSatisfy(\.hasBoundedRedirect)
+          ? "for \(RouteConfiguration.redirectSeconds / 60) min" : "as long as its headers allow"
+        stored.append("the permanent redirect of route \(new.map(\.name).shortList) \(time)")
+      }
+      return stored.map {
+        Risk(.remembered, "even after a rollback, browsers of listener \(listener.name) will remember \($0)")
+      }
+    }
+  }
+}
+
+extension ListenerConfiguration {
+  fileprivate var securityHeaders: Set<String> {
+    Set(
+      routes.flatMap { $0.responseFields.set + $0.responseFields.add }.filter {
+        $0.name.lowercased() == "strict-transport-security"
+      }.map(\.value))
+  }
+}

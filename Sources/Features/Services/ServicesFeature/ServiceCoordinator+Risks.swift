@@ -1,0 +1,139 @@
+// The services' share of the preflight.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Dispatch
+internal import Fitness
+internal import Intents
+internal import Primitives
+internal import Settings
+
+extension ServiceCoordinator {
+  func risks(of change: ProposedChange) async -> [Risk] {
+    switch change {
+    case .load(let reload): await risks(ofLoading: reload)
+    case .departure(let node): strictRisks(without: node) + handoverRisks(from: node)
+    case .removal(let node, let afterDrain): losses(without: node, afterDrain: afterDrain)
+    default: []
+    }
+  }
+
+  func risks(ofMoving service: ServiceConfiguration, to target: NodeName, _ sources: APISources) throws -> [Risk] {
+    let (name, leaders): (String, [NodeName]) = (service.name, sources.configuration.leaders(of: service))
+    guard leaders.contains(target) else {
+      throw Refusal(
+        .conflict, "\(target) cannot lead \(name) (possible leaders: \(leaders.map(\.text).joined(separator: ", ")))")
+    }
+    let leader: NodeName? = try leader(handingOver: name, to: target)
+    var risks: [Risk?] = [leader.map { _ in Risk(.connectionsReset, "clients of \(name) will have to reconnect") }]
+    if let vip: String = service.vip, leader != nil, sources.reach[vip]?.confirmed == true {
+      let failing: Condition? = sources.conditions.first {
+        [.cloudFailing, .bgpFailing].contains($0.code) && $0.subject == .vip(vip) && $0.nodes.contains(target.text)
+      }
+      risks.append(failing.map { Risk(.successorCutOff, "\(name) would lose its clients, because \($0.message)") })
+    }
+    risks.append(reach(of: name)?.risk(ofMoving: name, from: leader, to: target.text))
+    risks.append(outage(of: name, afterMoveTo: target.text).map { Risk(.siteWorse, $0) })
+    var lacks: [String] = sources.services.first { $0.name == name }?.slotsLost(byMoveTo: target.text) ?? []
+    let site: String? = plan.cluster.members.first { $0.name == target }?.site
+    lacks += (sources.dns?.names ?? []).filter { $0.follows == name }.compactMap { one in
+      one.candidates.first { $0.site == site }.flatMap(one.trouble)
+    }.prefix(1)
+    if site != nil,
+      let cause: String = ServicePools.override(on: target, of: name, in: plan.balancer?.pools ?? [], intents)
+    {
+      lacks.append(cause)
+    }
+    return risks.compactMap(\.self) + lacks.map { Risk(.leaderLacks, $0) }
+  }
+
+  private func risks(ofLoading reload: Reload) async -> [Risk] {
+    let unreachable: [NodeName] = members.filter { !$0.alive }.map(\.name)
+    var risks: [Risk] = [RenamedServices.risk(from: reload.before, to: reload.configuration, unreachable: unreachable)]
+      .compactMap(\.self)
+    guard let elector: ElectorConfiguration = reload.plan.elector, elector.isVoter else { return risks }
+    for service in reload.configuration.services where !reload.before.services.contains(service) {
+      let old: ServiceConfiguration? = reload.before.services.first { $0.name == service.name }
+      let found: [Risk] = await withCheckedContinuation { done in
+        DispatchQueue.global().async {
+          done.resume(returning: service.kind.traits.risks(of: service, since: old, elector))
+        }
+      }
+      let isRunning: Bool = old != nil && intents.pauses[service.name] == nil
+      risks += found.map {
+        Risk(isRunning ? $0.kind : .serviceUnready, "service \(service.name): \($0.cause)", remedy: "correct the file")
+      }
+    }
+    return risks
+  }
+
+  private func losses(without member: NodeName, afterDrain: Bool) -> [Risk] {
+    guard plan.cluster.members.contains(where: { $0.name == member && $0.role == .voter }) else { return [] }
+    let views: ServiceViews = views
+    return plan.services.filter { $0.hasCopies && !(afterDrain && views.leader(of: $0.name) == member) }
+      .compactMap { views.loss(without: member, in: $0.name) }
+      .map {
+        Risk(
+          .writesLost, $0, remedy: "keep its disk, and see afloat services for the next step",
+          price: "those writes are lost")
+      }
+  }
+
+  private func strictRisks(without node: NodeName) -> [Risk] {
+    let views: ServiceViews = views
+    return plan.services.filter(\.postgresql.strict).compactMap { service in
+      let healthy: [NodeName] = views.byNode.keys.filter {
+        views[$0, service.name]?.isFit == true && !service.postgresql.neverPromoted.contains($0)
+      }
+      guard healthy.contains(node), healthy.count(where: { $0 != node && intents.drains[$0] == nil }) < 2 else {
+        return nil
+      }
+      return Risk(
+        .noMajority, "service \(service.name) has `strict: yes`, and would have no synchronous replica without \(node)",
+        remedy: "set `strict: no` to allow unreplicated writes", price: "commits block while \(node) is off")
+    }
+  }
+
+  private func handoverRisks(from node: NodeName) -> [Risk] {
+    let reports: [NodeName: NodeReport] = freshReports
+    return (reports[node]?.services ?? []).compactMap { service in
+      let barred: [NodeName] = plan.services.first { $0.name == service.name }?.postgresql.neverPromoted ?? []
+      let heirs: [NodeName] = reports.keys.filter { $0 != node && intents.drains[$0] == nil && !barred.contains($0) }
+        .sorted()
+      if let cause: String = service.outage(afterHandoverTo: heirs.flatMap { reports[$0]?.services ?? [] }) {
+        return Risk(.siteWorse, cause)
+      }
+      if let cause: String = lostClients(of: service.name, after: node, to: heirs) {
+        return Risk(.successorCutOff, cause)
+      }
+      return service.phase == .leading
+        ? Risk(.connectionsReset, "clients of \(service.name) will have to reconnect") : nil
+    }
+  }
+
+  /// Set if `leader` beats every voter that could follow it.
+  private func lostClients(of service: String, after leader: NodeName, to heirs: [NodeName]) -> String? {
+    let name: String? = plan.services.first { $0.name == service }?.vip
+    guard plan.paths == .act, let elector: ElectorStatus = controls.view.elector,
+      let vip: VIPStatus = elector.vips.first(where: { $0.name == name && $0.holder == leader })
+    else { return nil }
+    let grades: [NodeName: Grades] = elector.grades(for: vip).reduce(into: [:]) { $0[$1.member] = $1.grades }
+    let voters: [NodeName] = plan.cluster.members.filter { $0.role == .voter && heirs.contains($0.name) }.map(\.name)
+    guard voters.allSatisfy({ ServiceFitness.beats(grades[leader] ?? Grades(), grades[$0] ?? Grades()) }),
+      let first: NodeName = voters.first, let fault = grades[first]?.bad.pathFault
+    else { return nil }
+    return "service \(service) would lose its clients, because \(first) \(fault.predicate)"
+  }
+
+}
+
+extension ServiceView {
+  /// This view is the leader's.
+  func requireSynchronous(_ node: NodeName) throws(Refusal) {
+    guard copies.count > 1, !copies.contains(node) else { return }
+    throw Refusal(
+      .conflict,
+      "\(node) is not a synchronous replica now, so it cannot take over (run `afloat services \(name)` to see why)")
+  }
+}

@@ -1,0 +1,33 @@
+"""`afloat drill` tries every standby, and ends on the original holder."""
+
+import json
+
+from lab import Traffic, wait_until
+from lab.zone import succeeded
+
+
+def test_a_drill_of_a_healthy_cluster_fails_no_request(stage):
+    cluster = stage.cluster(backends=1, vip_options={"on_change": "/bin/true"})
+    holder = cluster.holder()
+    wait_until(lambda: len(holder.query("vips")[0]["eligible"]) == 3, 20, "three eligible members")
+    with Traffic(cluster.lan.client, cluster.vip, rate=1000) as traffic:
+        first, *lines = succeeded(holder.afloat("drill", "--watch", "1s")).splitlines()
+        seen = traffic.stop()
+    assert "/bin/true" in first and [line.split(": ")[1] for line in lines] == ["served"] * 3
+    assert f"responds at {cluster.vip}:80" in lines[0] and holder.holder() == holder.name
+    assert seen["requests"] > 500 and seen["failed"] == 0, seen
+    assert holder.afloat("drill", "nothing").returncode == holder.afloat("drill", "--watch", "2h").returncode == 2
+
+
+def test_a_drill_finds_a_firewall_that_drops_only_the_vip(stage):
+    cluster = stage.cluster(nodes=2, backends=1)
+    holder = cluster.holder()
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    wait_until(lambda: len(holder.query("vips")[0]["eligible"]) == 2, 20, "an eligible standby")
+    standby.host.run("nft", f"table ip wall {{ chain input {{ type filter hook input priority 0; ip daddr {cluster.vip} drop; }}; }}")
+    # These clients make the holder keep the address, so its probes must not end on its own host.
+    with Traffic(cluster.lan.client, cluster.vip, rate=100):
+        done = holder.afloat("drill", "--json")
+    failed, back = json.loads(done.stdout)["drills"][0]["members"]
+    assert (done.returncode, failed["node"], failed["result"], back["result"]) == (1, standby.name, "failed", "served"), done.stdout
+    assert f"cannot reach {cluster.vip}:80" in failed["detail"] and holder.holder() == holder.name
