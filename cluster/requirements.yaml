@@ -18,11 +18,14 @@ vips:
       - {pool: app, at_least: 2}   # at least two servers must accept clients, by this node's checks
       - {interface: eth1}          # the interface must be up and have a link
       - script: /usr/local/bin/uplink-works       # exit status 0 passes; its last line of output is shown
+        args: [--quiet, eth1]      # no shell reads these
         every: 2s                  # default
         timeout: 1s                # default; a slower script fails, and is killed with all its child processes
         rise: 2                    # default: consecutive successes that make the node eligible again
         fall: 3                    # default: consecutive failures that make the node ineligible
       - {process: nginx}           # a process of this name must be running
+      - {unit: haproxy}            # this systemd unit must be active
+      - {port: 53/udp}             # a program must listen there
       - {file: /run/app/ready, strict: yes}       # strict: if no node has the file, the VIP has no holder
     on_change: /usr/local/bin/vip-changed         # runs when this node gains or loses the VIP
 

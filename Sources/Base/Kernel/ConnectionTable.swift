@@ -26,8 +26,32 @@ package enum ConnectionTable {
 
   /// The ports at which a program listens on one of these addresses, or on all.
   package static func listeningPorts(at addresses: Set<IPAddress>) throws(SystemError) -> Set<UInt16> {
-    Set(try connections(addresses: addresses.union([.anyV4, .anyV6]), among: [0x0a]).map(\.local.port))
+    Set(try listeners(isUDP: false).filter { $0.address.isUnspecified || addresses.contains($0.address) }.map(\.port))
   }
+
+  /// The kernel lists TCP listeners first, so the cost does not grow with the connections.
+  package static func listeners(isUDP: Bool) throws(SystemError) -> [Endpoint] {
+    var all: [Endpoint] = []
+    var page: [UInt8] = [UInt8](repeating: 0, count: 65_536)
+    for path in isUDP ? ["/proc/net/udp", "/proc/net/udp6"] : ["/proc/net/tcp", "/proc/net/tcp6"] {
+      let raw: Int32 = Glibc.open(path, O_RDONLY | O_CLOEXEC)
+      if raw < 0, errno == ENOENT { continue }
+      guard raw >= 0 else { throw .last("read \(path)") }
+      defer { close(raw) }
+      // Each read returns whole lines, and only the first has a heading.
+      for index in 0..<maximumPageCount {
+        let count: Int = read(raw, &page, page.count)
+        guard count >= 0 else { throw .last("read \(path)") }
+        let table: [UInt8] = Array((index == 0 ? "" : "sl\n").utf8) + page[..<count]
+        let found: [Connection] = connections(table: table, addresses: nil, among: [isUDP ? 0x07 : 0x0a])
+        all += found.map(\.local)
+        if count == 0 || !isUDP && found.isEmpty { break }
+      }
+    }
+    return all
+  }
+
+  private static let maximumPageCount: Int = 4_096
 
   private static func connections(addresses: Set<IPAddress>?, among states: [UInt64]) throws(SystemError)
     -> [Connection]

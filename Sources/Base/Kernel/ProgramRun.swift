@@ -10,11 +10,11 @@ package final class ProgramRun {
 
   /// - Parameter tokens: of the end and of the output, in `poller`.
   package init(
-    _ path: String, environment: [String], deadline: Instant, poller: borrowing Poller,
+    _ path: String, arguments: [String] = [], environment: [String], deadline: Instant, poller: borrowing Poller,
     tokens: (end: UInt64, output: UInt64)
   ) throws(SystemError) {
     self.deadline = deadline
-    child = ChildRun(try Program(path, environment: environment))
+    child = ChildRun(try Program(path, arguments: arguments, environment: environment))
     do throws(SystemError) { try child.watch(in: poller, tokens: tokens) } catch {
       abandon(poller)
       throw error

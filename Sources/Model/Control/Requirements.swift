@@ -6,6 +6,9 @@ package import Primitives
 /// A program that is run again and again; exit status 0 is good.
 package struct ScriptCheck: Codable, Hashable, Sendable {
   package var path: String
+  package var arguments: [String]?
+  /// Set if the program asks systemd about this unit.
+  package private(set) var unit: String?
   /// From start to start; a run that takes longer delays the next.
   package var every = TimeSpan.seconds(2)
   /// A run that takes longer is ended, with all that it started, and counts as failed.
@@ -15,6 +18,15 @@ package struct ScriptCheck: Codable, Hashable, Sendable {
   package var fall = 3
 
   package init(path: String) { self.path = path }
+
+  /// A quick restart moves nothing. systemd does not respond during `daemon-reload`, hence the long timeout.
+  package init(unit: String) {
+    path = "/usr/bin/systemctl"
+    (arguments, self.unit) = (["is-active", unit], unit)
+    (every, timeout, fall) = (.seconds(1), .seconds(10), 2)
+  }
+
+  package func runsSameCommand(as other: ScriptCheck) -> Bool { path == other.path && arguments == other.arguments }
 }
 
 package struct Requirement: Codable, Hashable, Sendable {
@@ -30,12 +42,14 @@ package struct Requirement: Codable, Hashable, Sendable {
     case process(String)
     /// There is a file of that path.
     case file(String)
+    /// A program listens there, and not only on loopback.
+    case port(TransportPort)
 
     /// It has to be looked at outside of Afloat's own processes.
     package var isOutside: Bool {
       switch self {
       case .balancer, .pool: false
-      case .interface, .script, .process, .file: true
+      case .interface, .script, .process, .file, .port: true
       }
     }
 
@@ -45,7 +59,9 @@ package struct Requirement: Codable, Hashable, Sendable {
       case .balancer: "balancer"
       case .pool(let name, _): "pool \(name)"
       case .interface(let name): "interface \(name)"
-      case .script(let check): "script \(check.path)"
+      // Arguments may hold passwords.
+      case .script(let check): check.unit.map { "unit \($0)" } ?? "script \(check.path)"
+      case .port(let port): "port \(port)"
       case .process(let name): "process \(name)"
       case .file(let path): "file \(path)"
       }

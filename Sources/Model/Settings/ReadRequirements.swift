@@ -5,8 +5,14 @@ import Primitives
 
 extension Reader {
   static let maximumRequirementsPerVIP = 16
-  private static let kinds = ["balancer", "pool", "interface", "script", "process", "file"]
-  private static let ofScripts = ["every", "timeout", "rise", "fall"]
+  private static let kinds = ["balancer", "pool", "interface", "script", "process", "file", "unit", "port"]
+  /// Each option with the kinds that take it.
+  private static let requirementOptions: KeyValuePairs<String, [String]> = [
+    "every": ["script", "unit"], "timeout": ["script", "unit"], "rise": ["script", "unit"], "fall": ["script", "unit"],
+    "args": ["script"], "at_least": ["pool"],
+  ]
+  private static let maximumScriptArguments: Int = 32
+  private static let maximumArgumentByteCount: Int = 512
   private static let shape = "for instance `balancer`, or {script: /usr/local/bin/uplink-works, every: 2s}"
 
   /// The balancer where there are listeners, unless the file says otherwise.
@@ -44,7 +50,7 @@ extension Reader {
       add(item.position, "\(item.path) cannot be \"\(text.abbreviated)\"", remedy)
       return nil
     }
-    let keys = Keys(Self.kinds + Self.ofScripts + ["at_least", "strict"])
+    let keys = Keys(Self.kinds + Self.requirementOptions.map(\.key) + ["strict"])
     guard let fields = self.fields(item, keys, shape: Self.shape) else { return nil }
     let named = Self.kinds.filter { fields[$0] != nil }
     guard let kind = named.first, let value = fields[kind] else {
@@ -54,11 +60,11 @@ extension Reader {
     if named.count > 1, let other = fields[named[1]] {
       add(other.keyPosition, "\(item.path) has both `\(kind)` and `\(named[1])`", "write two entries, one for each")
     }
-    for key in Self.ofScripts + ["at_least"] where kind != (key == "at_least" ? "pool" : "script") {
+    for (key, kinds) in Self.requirementOptions where !kinds.contains(kind) {
       guard let option = fields[key] else { continue }
       add(
         option.keyPosition, "\"\(key)\" does not apply to \(kind) requirements",
-        "remove it; it is valid only together with `\(key == "at_least" ? "pool" : "script")`")
+        "remove it; it is valid only together with `\(kinds.joined(separator: "` or `"))`")
     }
     let strict = flag(fields["strict"]) ?? false
     return self.kind(kind, value, fields, references).map { Requirement($0, strict: strict) }
@@ -70,7 +76,18 @@ extension Reader {
     switch kind {
     case "pool": return pool(value, fields, references)
     case "interface": return interface(value).map { .interface($0) }
-    case "script": return script(value, fields).map { .script($0) }
+    case "script":
+      var check: ScriptCheck? = absolutePath(value, example: Self.example(kind)).map { ScriptCheck(path: $0) }
+      check?.arguments = fields["args"].flatMap(scriptArguments)
+      return timed(check, fields).map { .script($0) }
+    case "unit":
+      let name: String? = value.text.flatMap(SystemdUnit.fullName)
+      if name == nil { wrongType(value, "the name of a systemd unit", example: Self.example(kind)) }
+      return timed(name.map { ScriptCheck(unit: $0) }, fields).map { .script($0) }
+    case "port":
+      let port: TransportPort? = value.text.flatMap { TransportPort($0) }
+      if port == nil { wrongType(value, "a port", example: "6443 or 53/udp") }
+      return port.map { .port($0) }
     case "process": return processName(value).map { .process($0) }
     case "file": return absolutePath(value, example: Self.example(kind)).map { .file($0) }
     default:
@@ -99,14 +116,27 @@ extension Reader {
     return .pool(name, atLeast: atLeast)
   }
 
-  private func script(_ value: Field, _ fields: Fields) -> ScriptCheck? {
+  private func scriptArguments(_ field: Field) -> [String]? {
+    guard let items: [Field] = list(field, item: "--quiet"), !items.isEmpty else { return nil }
+    let words: [String] = items.compactMap(\.text).filter {
+      $0.utf8.count <= Self.maximumArgumentByteCount && !$0.utf8.contains(0)
+    }
+    if words.count != items.count || words.count > Self.maximumScriptArguments {
+      add(
+        field.position,
+        "\(field.path) must list up to \(Self.maximumScriptArguments) texts of up to \(Self.maximumArgumentByteCount) bytes",
+        "put each argument in quotation marks")
+    }
+    return words
+  }
+
+  private func timed(_ check: ScriptCheck?, _ fields: Fields) -> ScriptCheck? {
     let longest = TimeSpan.seconds(3600)
     let every = duration(fields["every"], .milliseconds(100)...longest, example: "2s")
     let timeout = duration(fields["timeout"], .milliseconds(10)...longest, example: "1s")
     let rise = integer(fields["rise"], 1...100)
     let fall = integer(fields["fall"], 1...100)
-    guard let path = absolutePath(value, example: Self.example("script")) else { return nil }
-    var check = ScriptCheck(path: path)
+    guard var check else { return nil }
     if let every { check.every = every }
     if let timeout { check.timeout = timeout }
     if let rise { check.rise = rise }
@@ -143,7 +173,8 @@ extension Reader {
     case "pool": "app"
     case "interface": "eth1"
     case "script": "/usr/local/bin/uplink-works"
-    case "process": "nginx"
+    case "process", "unit": "nginx"
+    case "port": "6443"
     default: "/run/app/ready"
     }
   }

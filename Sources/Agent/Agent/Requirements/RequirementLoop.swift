@@ -45,6 +45,8 @@ final class RequirementLoop {
   private var files: [String: File] = [:]
   private var processes: [String: Process] = [:]
   private var interfaces: Set<String> = []
+  private var ports: Set<TransportPort> = []
+  private var portsDueAt: Instant = .distantFuture
   private var answered: [Requirement.Kind: RequirementAnswer] = [:]
 
   init(watch: RequirementWatch) throws(SystemError) {
@@ -82,11 +84,12 @@ final class RequirementLoop {
       stepScripts(now)
       stepFiles(now)
       stepProcesses(now)
+      stepPorts(now)
     }
   }
 
   private var nextDeadline: Instant {
-    var next = Clock.monotonic + .seconds(60)
+    var next = min(portsDueAt, Clock.monotonic + .seconds(60))
     for script in scripts.values {
       next = min(next, script.run.map { $0.isOverdue ? .distantFuture : $0.deadline } ?? script.nextAt)
     }
@@ -116,14 +119,15 @@ final class RequirementLoop {
       if let found = process.found { poller.remove(found.descriptor) }
       processes[name] = nil
     }
-    interfaces = []
+    (interfaces, ports, portsDueAt) = ([], [], now)
     for kind in wanted {
       switch kind {
       case .balancer, .pool: break
       case .interface(let name): interfaces.insert(name)
+      case .port(let port): ports.insert(port)
       case .script(let check) where scripts[check] == nil:
         // The same script under other terms is judged as it was until its results say otherwise.
-        let same = before.first { $0.key.path == check.path && $0.value.tally.met != nil }
+        let same = before.first { $0.key.runsSameCommand(as: check) && $0.value.tally.met != nil }
         scripts[check] = Script(
           number: takeNumber(), tally: RiseAndFall(rise: check.rise, fall: check.fall, met: same?.value.tally.met),
           nextAt: now)
@@ -199,6 +203,23 @@ final class RequirementLoop {
     answer(.file(path), met: exists, exists ? "it exists" : "it does not exist")
   }
 
+  // MARK: Ports
+
+  private func stepPorts(_ now: Instant) {
+    guard now >= portsDueAt else { return }
+    portsDueAt = ports.isEmpty ? .distantFuture : now + Self.lookInterval
+    for (isUDP, group) in Dictionary(grouping: ports, by: \.isUDP) {
+      guard let all: [Endpoint] = try? ConnectionTable.listeners(isUDP: isUDP) else { continue }
+      for port in group {
+        let ends: [Endpoint] = all.filter { $0.port == port.number }
+        let isMet: Bool = ends.contains { !$0.address.isLoopback }
+        answer(
+          .port(port), met: isMet,
+          isMet ? "a program listens there" : ends.isEmpty ? "no program listens there" : "it is open on loopback only")
+      }
+    }
+  }
+
   // MARK: Processes
 
   private func stepProcesses(_ now: Instant) {
@@ -247,7 +268,8 @@ final class RequirementLoop {
     do throws(SystemError) {
       let token = Token.first + number * 3
       scripts[check]?.run = try ProgramRun(
-        check.path, environment: watch.environment, deadline: now + check.timeout, poller: poller,
+        check.path, arguments: check.arguments ?? [], environment: watch.environment, deadline: now + check.timeout,
+        poller: poller,
         tokens: (token, token + 1))
     } catch {
       scriptFailed(check, "it cannot be started: \(error.cause)")

@@ -15,7 +15,7 @@ struct ChangedScripts {
   init?(from before: Configuration, to after: Configuration, isEdited: (_ path: String) -> Bool) {
     let earlier = Self.required(by: before)
     var delays: [(path: String, delay: TimeSpan)] = []
-    for check in Self.required(by: after) where earlier.contains(where: { $0.path == check.path }) {
+    for check in Self.required(by: after) where earlier.contains(where: check.runsSameCommand) {
       guard isEdited(check.path) || !earlier.contains(check) else { continue }
       delays.append((check.path, max(check.every, check.timeout) * Int64(check.fall) + check.timeout))
     }
