@@ -14,20 +14,35 @@ extension FirstFile {
       throw ChangeStatus.refused.failure(
         "the host name \"\(host)\" is not a valid member name (change it with hostnamectl set-hostname)")
     }
-    let (interface, own) = try Self.network(of: vip, on: options.interface)
-    guard let prefix = given ?? AddressPrefix(address: vip, length: own.length) else {
+    let (job, route): (FirstJob, FirstReach) = (options.job, options.route)
+    if !Files.exists(options.config),
+      let (uplink, _) = try? Self.network(of: vip, on: options.interface, isRouted: true)
+    {
+      try route.refuseARPInCloud(on: uplink)
+    }
+    let (interface, own) = try Self.network(of: vip, on: options.interface, isRouted: route.yaml != nil)
+    guard
+      let prefix = given
+        ?? AddressPrefix(address: vip, length: own.contains(vip) || route.yaml == nil ? own.length : vip.bitCount)
+    else {
       preconditionFailure("the families are equal")
     }
     self.init(
       name: options.name ?? "vip-" + String(vip.description.map { $0 == "." || $0 == ":" ? "-" : $0 }), node: node,
       interface: interface,
       address: own.address, vip: prefix,
-      purpose: try options.app.map { .application(port: $0, listener: options.port) }
-        ?? Self.database(for: prefix.network))
-    isVirtualMachine = Self.detectsHypervisor
+      purpose: try job.app.map {
+        .application(port: $0, listener: job.listenerPort, isTCP: job.tcp, servers: job.hosts)
+      }
+        ?? (job.postgresql ? Self.database(for: (route.yaml == nil ? prefix : own).network) : .plain))
+    (requirements, reach, cloud) = (job.requirements, route.yaml, try route.section())
+    isVirtualMachine = reach != nil || Self.detectsHypervisor
   }
 
-  private static func network(of vip: IPAddress, on interface: String?) throws -> (String, AddressPrefix) {
+  /// A routed VIP may lie in none of the networks. It then gets the interface of the default route.
+  private static func network(of vip: IPAddress, on interface: String?, isRouted: Bool) throws -> (
+    String, AddressPrefix
+  ) {
     let all = NetlinkConnection.ownNetworks().sorted { $0.key < $1.key }.flatMap { name, prefixes in
       prefixes.map { (name, $0) }
     }
@@ -38,10 +53,12 @@ extension FirstFile {
     let named = all.filter { $0.0 == interface && $0.1.address.family == vip.family }
     let fitting = (interface == nil ? all : named).filter { $0.1.contains(vip) }
     if let best = fitting.max(by: { $0.1.length < $1.1.length }) ?? named.first { return best }
+    let source: IPAddress? = IPAddress(vip.family == .v4 ? "198.51.100.1" : "2001:db8:ffff::1").flatMap(Host.source)
+    if isRouted, interface == nil, let uplink = all.first(where: { $0.1.address == source }) { return uplink }
     let known = all.map { "\($0.1) on \($0.0)" }.joined(separator: ", ")
     let problem =
       interface.map { "interface \($0) has no address in the same family (IPv4 or IPv6) as the VIP" }
-      ?? "the VIP \(vip) is not in any of this machine's networks"
+      ?? "the VIP \(vip) is not in any of this machine's networks, so it needs \(isRouted ? "--interface" : "--interface or, in a cloud, --reach")"
     throw ChangeStatus.invalid.failure("\(problem) (this machine has \(known.isEmpty ? "no address" : known))")
   }
 

@@ -5,7 +5,10 @@ internal import Settings
 
 package struct FirstFile {
   package enum Purpose {
-    case application(port: UInt16, listener: UInt16)
+    /// The machines' own programs serve the VIP.
+    case plain
+    /// Without `servers`, it runs on the members.
+    case application(port: UInt16, listener: UInt16, isTCP: Bool, servers: [String])
     /// With Debian's VERSION/NAME.
     case postgresql(cluster: String, port: UInt16, rules: FirstAccessRules)
   }
@@ -17,6 +20,10 @@ package struct FirstFile {
   package var vip: AddressPrefix
   package var purpose: Purpose
   package var isVirtualMachine = false
+  /// These are YAML already.
+  var requirements: [String] = []
+  var reach: String?
+  var cloud: [String] = []
 
   package init(
     name: String, node: NodeName, interface: String, address: IPAddress, vip: AddressPrefix, purpose: Purpose
@@ -30,7 +37,24 @@ package struct FirstFile {
     vip.address.family == .v4 ? "\(value)" : "\"\(value)\""
   }
 
+  /// The operator's text as one YAML value.
+  static func scalar(_ text: String) -> String {
+    let isPlain: Bool = text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "./_-".contains($0)) }
+    if isPlain, text.first ?? "-" != "-", text.lowercased() != "null" { return text }
+    return "'" + text.unicodeScalars.map { $0 == "'" ? "'" + "'" : $0.value < 32 ? " " : String($0) }.joined() + "'"
+  }
+
+  private func vipEntry(requiring all: [String]) -> String {
+    let keys: [String?] = [
+      "addresses: [\(quoted(vip))]", reach.map { "reach: \($0)" },
+      all.isEmpty ? nil : "requires: [\(all.joined(separator: ", "))]",
+    ]
+    return "{\(keys.compactMap(\.self).joined(separator: ", "))}"
+  }
+
   package var text: String {
+    let transport: String = reach == nil ? "" : "  transport: unicast         # clouds deliver no multicast\n"
+    let provider: String = cloud.isEmpty ? "" : "cloud:\n" + cloud.map { "  \($0)\n" }.joined()
     let profile =
       isVirtualMachine ? "  profile: vm                # a virtual machine may stall; lan fails over faster\n" : ""
     return """
@@ -42,34 +66,43 @@ package struct FirstFile {
         interface: \(interface)
         key: file:cluster.key
         apply: yes                 # root on any member may change this file on all
-      \(profile)  members:                   # afloat invite --member adds one
+      \(transport)\(profile)  members:                   # afloat invite --member adds one
           \(node): \(quoted(address))
 
-      \(work)
+      \(provider)\(work)
 
       """
   }
 
   private var work: String {
     switch purpose {
-    case .application(let port, let listener):
+    case .plain:
+      return "vips:\n  main: \(vipEntry(requiring: requirements))"
+    case .application(let port, let listener, let isTCP, let servers):
+      // Members cannot probe a cloud's VIP, so the pool shows whether a holder is cut off.
+      let further: [String] = (reach == nil ? [] : ["{pool: app}"]) + requirements
+      let listed: [String] = servers.enumerated().map { place, host in
+        "\n      s\(place + 1): " + Self.scalar(host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)")
+      }
+      let pool: String =
+        servers.isEmpty ? " {members: yes, port: \(port)}    # your application, on each member" : listed.joined()
       return """
         vips:
-          web: {addresses: [\(quoted(vip))]}
+          web: \(vipEntry(requiring: further.isEmpty ? [] : ["balancer"] + further))
 
         listeners:
-          web: {bind: ["*:\(listener)"], pool: app}
+          web: {bind: ["*:\(listener)"], \(isTCP ? "mode: tcp, " : "")pool: app}
 
         pools:
           app:
-            servers: {members: yes, port: \(port)}    # your application, on each member
-            timeouts: {connect: 500ms}             # after this, a request tries another member's application
+            servers:\(pool)
+            timeouts: {connect: 500ms}             # after this, a request tries another \(servers.isEmpty ? "member's application" : "server")
             # check: {http: /healthz}              # without it, a server is healthy if it accepts connections
         """
     case .postgresql(let cluster, let port, let rules):
       let lines = """
         vips:
-          db: {addresses: [\(quoted(vip))]}
+          db: \(vipEntry(requiring: []))
         services:
           db:
             kind: postgresql

@@ -16,6 +16,8 @@ struct InitCommand: ParsableCommand {
       Finds the interface whose network contains the VIP, writes /etc/afloat/afloat.yaml and the keys, checks the host, and starts \
       the agent. It never overwrites a file, and running it again is safe. To add more members, run `afloat invite --member`.
       \(ChangeStatus.help)
+      With --vip alone, your own programs serve the address. With --app, Afloat balances the clients.
+      Example: afloat init --vip 192.0.2.100 --follow-unit dnsmasq
       Example: afloat init --vip 192.0.2.100 --app 8080
       """)
 
@@ -26,14 +28,8 @@ struct InitCommand: ParsableCommand {
       "The virtual IP that clients connect to: an unused address on this machine's network.", valueName: "address"))
   var vip: String
 
-  @Option(help: ArgumentHelp("The port on which your HTTP application listens, on each member.", valueName: "port"))
-  var app: UInt16?
-
-  @Option(help: ArgumentHelp("With --app: the port that clients connect to.", valueName: "port"))
-  var port: UInt16 = 80
-
-  @Flag(help: "Instead of --app: manage this machine's PostgreSQL, once the cluster has three members.")
-  var postgresql = false
+  @OptionGroup var job: FirstJob
+  @OptionGroup var route: FirstReach
 
   @Option(help: ArgumentHelp("The cluster's name (default: derived from the VIP).", valueName: "name"))
   var name: String?
@@ -59,11 +55,6 @@ struct InitCommand: ParsableCommand {
   }
 
   func validate() throws {
-    guard (app != nil) != postgresql else { throw ValidationError("give either --app PORT or --postgresql") }
-    guard app != 0, port != 0 else { throw ValidationError("--app and --port must be port numbers from 1 to 65535") }
-    guard app != port else {
-      throw ValidationError("the application and Afloat cannot both listen on port \(port) (choose another --port)")
-    }
     if let name, !NodeName.isValid(name) { throw ValidationError("--name takes 1 to 63 letters, digits and - _ .") }
   }
 
@@ -82,8 +73,9 @@ struct InitCommand: ParsableCommand {
     report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.controlUnit("start")
     if config == LocalNode.usualConfiguration { local.enableUnit(connection) }
     if report.started { try awaitHolder(file) } else { say("start the agent with: afloat agent --config \(config)") }
+    if file.reach != nil { say("`afloat cloud setup` prints the permissions and the other steps at the provider") }
     say(
-      "next, add \(postgresql ? "two more members to start the database" : "members"): "
+      "next, add \(job.postgresql ? "two more members to start the database" : "members"): "
         + "run `afloat invite --member` here, then run the printed command on the new machine"
     )
     if connection.json { Terminal.write(try JSONLine.text(report)) }
@@ -111,14 +103,22 @@ struct InitCommand: ParsableCommand {
 
   /// False if an earlier `init` has written the file. It may have got further members since.
   private func write(_ file: FirstFile, _ local: LocalNode) throws -> Bool {
-    do throws(SettingsError) { _ = try Configuration.parse(Array(file.text.utf8), file: config) } catch {
+    let parsed: Configuration
+    do throws(SettingsError) { parsed = try Configuration.parse(Array(file.text.utf8), file: config) } catch {
       throw ChangeStatus.invalid.failure(error.problems.map(\.message).joined(separator: "; "))
     }
     guard !Files.exists(local.keyPath) else {
       throw ChangeStatus.refused.failure(
         "this machine has already joined a cluster as a server (run afloat leave first)")
     }
-    if !Files.exists(config), let owner = AddressProbe.owner(of: file.vip.address, on: file.interface) {
+    if let secret: String = parsed.cloud?.token ?? parsed.cloud?.credentials, !Files.exists(secret) {
+      throw ChangeStatus.refused.failure(
+        "\(secret) is missing (save the credentials for the cloud's API there, with mode 600)")
+    }
+    if !Files.exists(config) { connection.warn(try job.probe(own: file.address, vip: file.vip.address)) }
+    if !Files.exists(config), file.reach == nil,
+      let owner = AddressProbe.owner(of: file.vip.address, on: file.interface)
+    {
       throw ChangeStatus.refused.failure(
         "\(file.vip.address) is already in use by \(owner) (choose a free address; "
           + "or, if that machine runs Afloat, run `afloat invite --member` on it to join its cluster)"
@@ -175,7 +175,7 @@ struct InitCommand: ParsableCommand {
   private func awaitHolder(_ file: FirstFile) throws {
     let deadline = Clock.monotonic + Self.holderTime
     var status = try connection.client().statusOfStartedAgent()
-    while status.vips.contains(where: { $0.holder == nil })
+    while status.vips.contains(where: { $0.holder == nil || $0.reach?.confirmed == false })
       || status.conditions.contains(where: { [.poolStarting, .processStarting].contains($0.code) }),
       Clock.monotonic < deadline
     {
