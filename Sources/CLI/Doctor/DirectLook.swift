@@ -94,19 +94,19 @@ package enum DirectLook {
     -> [Finding]
   {
     served.compactMap { listener in
-      for bind in listener.bind {
+      let all: [Finding] = listener.bind.compactMap { bind in
         let (address, port) = (bind.endpoint.address, bind.endpoint.port)
-        guard let name = interface(address) else { continue }
-        let fate = firewall.fate(
-          of: FirewallPacket(
+        guard let name = interface(address) else { return nil }
+        return firewall.finding(
+          about: FirewallPacket(
             hook: .input, interface: name, source: nil, destination: address,
-            transport: bind.isUDP ? .udp(port: port) : .tcp(port: port)))
-        guard !fate.mayPass, let rule = fate.drops.last else { continue }
-        return Finding(
-          .firewall, .failure, "\(rule) drops the clients of listener \(listener.name) at \(bind.endpoint)",
-          "allow \(bind.isUDP ? "UDP" : "TCP") port \(port) to \(address)")
+            transport: bind.isUDP ? .udp(port: port) : .tcp(port: port)),
+          "the clients of listener \(listener.name) at \(bind.endpoint)",
+          remedy: "allow \(bind.isUDP ? "UDP" : "TCP") port \(port) to \(address)")
       }
-      return nil
+      var worst: Finding? = all.max { $0.level < $1.level }
+      worst?.closed = all.flatMap(\.closed)
+      return worst
     }
   }
 }

@@ -16,6 +16,8 @@ extension Doctor {
     else { return nil }
     let others = FirewallLook.look(cluster, listeners: [], served: [], zonePort: nil, silent: [])
     return FirewallLook.look(cluster, listeners: loaded.configuration.listeners, served: [], zonePort: nil, silent: [])
-      .first { $0.level == .failure && !others.contains($0) }.map { $0.message + ($0.remedy.map { " (\($0))" } ?? "") }
+      .first { one in one.level == .failure && !others.contains { $0.closed == one.closed } }.map {
+        $0.message + ($0.remedy.map { " (\($0))" } ?? "")
+      }
   }
 }

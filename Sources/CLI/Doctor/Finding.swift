@@ -35,6 +35,10 @@ package struct Finding: Codable, Equatable, Sendable {
   package var message: String
   /// What to do, in words; nil where there is nothing to do.
   package var remedy: String?
+  /// The firewall must admit these.
+  var closed: [FirewallPacket] = []
+
+  private enum CodingKeys: String, CodingKey { case area, level, message, remedy }
 
   package init(_ area: Area, _ level: Level, _ message: String, _ remedy: String? = nil) {
     self.area = area

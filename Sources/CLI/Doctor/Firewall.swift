@@ -4,7 +4,7 @@
 package import Primitives
 
 /// A packet of ours, as rules see it.
-package struct FirewallPacket: Sendable {
+package struct FirewallPacket: Equatable, Sendable {
   package enum Hook: String, Sendable { case input, output }
   package enum Transport: Sendable, Equatable {
     case udp(port: UInt16)
@@ -32,6 +32,8 @@ package struct FirewallPacket: Sendable {
   package var source: IPAddress?
   package var destination: IPAddress
   package var transport: Transport
+  /// No condition that is not understood holds for it.
+  fileprivate var isOrdinary: Bool = false
 
   package init(
     hook: Hook, interface: String, source: IPAddress?, destination: IPAddress, transport: Transport
@@ -59,6 +61,8 @@ package indirect enum FirewallCondition: Equatable, Sendable {
   /// new, established, …
   case connectionState(Set<String>)
   case not(FirewallCondition)
+  /// It holds for packets that NAT has redirected, or whose source has no route.
+  case exceptional
   /// Not understood: may hold or not.
   case unknown
 
@@ -83,6 +87,7 @@ package indirect enum FirewallCondition: Equatable, Sendable {
     case .connectionState(let states):
       // A TCP connection that cannot open never becomes established.
       if case .tcp = packet.transport { return states.contains("new") ? .yes : .no }
+      if packet.source == nil { return states.contains("new") ? .yes : .no }
       // A multicast is never answered, so it belongs to no connection; unicasts both ways come to be one.
       let isMulticast = packet.destination.isMulticast
       if states.contains("new") { return isMulticast || states.contains("established") ? .yes : .perhaps }
@@ -93,7 +98,8 @@ package indirect enum FirewallCondition: Equatable, Sendable {
       case .no: return .yes
       case .perhaps: return .perhaps
       }
-    case .unknown: return .perhaps
+    case .unknown: return packet.isOrdinary ? .no : .perhaps
+    case .exceptional: return .no
     }
   }
 
@@ -180,6 +186,26 @@ package struct Firewall: Sendable {
     var fallsThrough = false
   }
 
+  /// Nil if the packet surely passes. A drop gives `level`, and a doubt a note. If only a rule that is not understood could admit
+  /// the packet, the finding is a warning.
+  func finding(about packet: FirewallPacket, _ what: String, level: Finding.Level = .failure, remedy: String)
+    -> Finding?
+  {
+    let fate: Fate = fate(of: packet)
+    guard let rule: String = fate.drops.last else { return nil }
+    var finding: Finding = Finding(
+      .firewall, min(level, self.level(of: packet)), "\(rule) \(fate.mayPass ? "may drop" : "drops") \(what)", remedy)
+    finding.closed = finding.level > .note ? [packet] : []
+    return finding
+  }
+
+  /// For a packet that some rule may drop.
+  func level(of packet: FirewallPacket) -> Finding.Level {
+    var ordinary: FirewallPacket = packet
+    ordinary.isOrdinary = true
+    return !fate(of: packet).mayPass ? .failure : fate(of: ordinary).mayPass ? .note : .warning
+  }
+
   package func fate(of packet: FirewallPacket) -> Fate {
     var fate = Fate()
     var left = Self.ruleLimit
@@ -202,6 +228,7 @@ package struct Firewall: Sendable {
     for rule in chain.rules {
       left -= 1
       guard left > 0 else {
+        course.drops.append("an unread rule of \(chain.name)")
         course.accepts = true
         return course
       }

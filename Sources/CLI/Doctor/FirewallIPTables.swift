@@ -88,7 +88,10 @@ package enum IPTables {
           add(nil)
         }
       case "--comment", "--reject-with": _ = value()
-      case "-j": verdict = Self.verdict(value(), place, jumps: true)
+      case "-j":
+        let target: String = value()
+        if target == "NFQUEUE" { add(nil) }
+        verdict = Self.verdict(target, place, jumps: true)
       case "-g": verdict = Self.verdict(value(), place, jumps: false)
       default: if words[index].hasPrefix("-"), verdict == nil { add(nil) }
       }
@@ -100,7 +103,7 @@ package enum IPTables {
   private static func verdict(_ target: String, _ place: String, jumps: Bool) -> FirewallVerdict? {
     switch target {
     case "ACCEPT": .accept
-    case "DROP", "REJECT": .drop
+    case "DROP", "REJECT", "NFQUEUE": .drop
     case "RETURN": .return
     // Targets that change or count a packet.
     case "LOG", "NFLOG", "MARK", "CONNMARK", "TOS", "DSCP", "NOTRACK", "CT", "TRACE", "": nil

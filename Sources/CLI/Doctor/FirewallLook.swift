@@ -38,6 +38,15 @@ package enum FirewallLook {
             false)
         }
       }
+      for transport: FirewallPacket.Transport in [.tcp(port: group.port), .udp(port: group.port)]
+      where peers.isEmpty && path == 0 {
+        packets.append(
+          (
+            "\(transport == .tcp(port: group.port) ? "connections" : "heartbeats") from future members",
+            FirewallPacket(hook: .input, interface: interface, source: nil, destination: address, transport: transport),
+            false
+          ))
+      }
       for peer in peers {
         let other = peer.addresses[path]
         func get(_ what: String, _ transport: FirewallPacket.Transport, at destination: IPAddress, _ isVital: Bool) {
@@ -71,6 +80,8 @@ package enum FirewallLook {
     struct Blame {
       var what: [String] = []
       var level = Finding.Level.note
+      var isSure: Bool = false
+      var closed: [FirewallPacket] = []
     }
     var blames: [String: Blame] = [:]
     var order: [String] = []
@@ -79,8 +90,9 @@ package enum FirewallLook {
       for rule in fate.drops.prefix(namedRules) {
         if blames[rule] == nil { order.append(rule) }
         blames[rule, default: Blame()].what.append(what)
-        // A rule that may or may not match is a hint, not a fault.
-        let level: Finding.Level = fate.mayPass ? .note : isVital ? .failure : .warning
+        let level: Finding.Level = min(firewall.level(of: packet), isVital ? .failure : .warning)
+        if !fate.mayPass { blames[rule]?.isSure = true }
+        blames[rule]?.closed.append(packet)
         let before = blames[rule]?.level ?? .note
         blames[rule]?.level = max(before, level)
       }
@@ -93,8 +105,10 @@ package enum FirewallLook {
       guard let blame = blames[rule] else { return nil }
       let what = blame.what.prefix(namedRules).joined(separator: ", ")
       let more = blame.what.count > namedRules ? " and \(blame.what.count - namedRules) more" : ""
-      let verb = blame.level == .note ? "may drop" : "drops"
-      return Finding(.firewall, blame.level, "\(rule) \(verb) \(what)\(more)", remedy)
+      let verb = blame.isSure ? "drops" : "may drop"
+      var finding: Finding = Finding(.firewall, blame.level, "\(rule) \(verb) \(what)\(more)", remedy)
+      finding.closed = blame.level > .note ? blame.closed : []
+      return finding
     }
   }
 
@@ -116,8 +130,9 @@ package enum FirewallLook {
     } else if Files.exists("/proc/net/netfilter/nf_log") {
       findings.append(
         Finding(
-          .firewall, .note, "the rules of nftables could not be read: nft is not installed",
-          "apt install nftables, or check the firewall by hand"))
+          .firewall, Files.exists("/run/firewalld") ? .warning : .note,
+          "the rules of nftables could not be read: nft is not installed",
+          "install the package nftables, or check the firewall by hand"))
     }
     // nft does not print the matches of these rules, and a host with ufw often has no nft at all.
     for (family, save, name) in [(IPAddress.Family.v4, "iptables-nft-save", "ip"), (.v6, "ip6tables-nft-save", "ip6")] {
@@ -152,12 +167,13 @@ package enum FirewallLook {
     var (chains, seen, findings) = read()
     let cluster = onUplink(cluster)
     let faults =
-      judge(Firewall(chains), cluster) + ListenerLook.judge(Firewall(chains), listeners, cluster.vips)
+      judge(Firewall(chains), cluster)
+      + ListenerLook.judge(Firewall(chains), listeners, cluster.vips, services: cluster.services ?? [])
       + SteeringLook.judge(Firewall(chains), cluster)
       + DirectLook.judge(Firewall(chains), served) { address in
         cluster.vips.first { $0.addresses.contains { $0.address == address } }?.interface
       }
-    if faults.isEmpty, !seen.isEmpty {
+    if faults.isEmpty, findings.isEmpty, !seen.isEmpty {
       let count = chains.reduce(0) { $0 + $1.rules.count }
       findings.append(
         Finding(
@@ -166,7 +182,7 @@ package enum FirewallLook {
         )
       )
     }
-    return findings + faults
+    return findings + (FirewallManager(chains)?.addingCommand(to: faults) ?? faults)
       + (zonePort.map { ZoneLook.judge(Firewall(chains), cluster, port: $0, silent: silent) } ?? [])
   }
 

@@ -46,7 +46,7 @@ package enum NFTables {
     var chains: [String: FirewallChain] = [:]
     let words = Self.words(wording)
     for item in items {
-      if let set = item["set"], let place = Self.place(set), let name = set["name"]?.text {
+      if let set = item["set"] ?? item["map"], let place = Self.place(set), let name = set["name"]?.text {
         sets["\(place) \(name)"] = set["elem"] ?? .list([])
       }
       if let chain = item["chain"].flatMap(Self.chain) { chains[chain.key] = chain }
@@ -123,6 +123,8 @@ package enum NFTables {
         }
       } else if let verdict = Self.verdict(expression, place) {
         rules.append(FirewallRule(conditions, verdict, text: text))
+      } else if case .object(let fields) = expression, fields["queue"] != nil {
+        rules.append(FirewallRule(conditions + [.unknown], .drop, text: text))
       } else if expression["limit"] != nil || expression["xt"] != nil || expression["quota"] != nil {
         conditions.append(.unknown)
       }
@@ -183,6 +185,8 @@ package enum NFTables {
       default: return [.unknown]
       }
     }
+    if left["ct"]?["key"]?.text == "status", texts == ["dnat"] { return [made(.exceptional)] }
+    if left["fib"]?["result"]?.text == "oif", case .bool(false) = right { return [made(.exceptional)] }
     if left["ct"]?["key"]?.text == "state" { return [made(.connectionState(texts))] }
     return [.unknown]
   }

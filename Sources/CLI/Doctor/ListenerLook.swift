@@ -7,39 +7,48 @@ package enum ListenerLook {
   /// Further ports of one listener are not judged.
   private static let maximumPortCount = 64
 
-  private static func judgeProbe(of vip: VIPConfiguration, _ firewall: Firewall) -> Finding? {
-    guard let port = vip.reach?.probePort else { return nil }
-    let fate = firewall.fate(
-      of: FirewallPacket(
-        hook: .input, interface: vip.interface, source: nil, destination: vip.addresses[0].address,
-        transport: .tcp(port: port)))
-    guard !fate.mayPass, let rule = fate.drops.last else { return nil }
-    return Finding(.firewall, .failure, "\(rule) drops the cloud's probes of VIP \(vip.name)", "allow TCP port \(port)")
-  }
-
-  package static func judge(_ firewall: Firewall, _ listeners: [ListenerConfiguration], _ vips: [VIPConfiguration])
-    -> [Finding]
-  {
-    vips.compactMap { judgeProbe(of: $0, firewall) }
-      + listeners.compactMap { listener in
-        var closed: [(endpoint: Endpoint, fate: Firewall.Fate)] = []
-        for bind in listener.bind.prefix(maximumPortCount) {
-          for vip in vips {
-            for address in vip.addresses.map(\.address)
-            where address == bind.address || bind.address.isUnspecified && address.family == bind.address.family {
-              let fate = firewall.fate(
-                of: FirewallPacket(
-                  hook: .input, interface: vip.interface, source: nil, destination: address,
-                  transport: .tcp(port: bind.port)))
-              if !fate.mayPass { closed.append((Endpoint(address: address, port: bind.port), fate)) }
-            }
+  package static func judge(
+    _ firewall: Firewall, _ listeners: [ListenerConfiguration], _ vips: [VIPConfiguration],
+    services: [ServiceConfiguration] = []
+  ) -> [Finding] {
+    func judge(
+      _ port: TransportPort, _ address: IPAddress, _ vip: VIPConfiguration, _ what: String,
+      _ level: Finding.Level = .failure
+    ) -> Finding? {
+      let packet: FirewallPacket = FirewallPacket(
+        hook: .input, interface: vip.interface, source: nil, destination: address,
+        transport: port.isUDP ? .udp(port: port.number) : .tcp(port: port.number))
+      return firewall.finding(
+        about: packet, "\(what) at \(Endpoint(address: address, port: port.number))", level: level,
+        remedy: "allow \(port.isUDP ? "UDP" : "TCP") port \(port.number) to the VIPs")
+    }
+    var findings: [Finding?] = []
+    for vip in vips {
+      let address: IPAddress = vip.addresses[0].address
+      findings.append(
+        vip.reach?.probePort.flatMap { judge(TransportPort($0), address, vip, "the cloud's probes of VIP \(vip.name)") }
+      )
+      // These ports may be closed on purpose.
+      var ports: [TransportPort] = services.filter { $0.vip == vip.name }.flatMap(\.ports).map { TransportPort($0) }
+      for case .port(let port) in vip.requires.map(\.kind) { ports.append(port) }
+      findings += ports.map { judge($0, address, vip, "the clients of VIP \(vip.name)", .warning) }
+    }
+    for listener in listeners {
+      var all: [Finding] = []
+      for bind in listener.bind.prefix(maximumPortCount) {
+        for vip in vips {
+          all += vip.addresses.map(\.address).filter {
+            $0 == bind.address || bind.address.isUnspecified && $0.family == bind.address.family
           }
+          .compactMap { judge(TransportPort(bind.port), $0, vip, "client connections to listener \(listener.name)") }
         }
-        guard let rule = closed.first?.fate.drops.last else { return nil }
-        let ports = Set(closed.map(\.endpoint.port)).sorted().map(String.init)
-        return Finding(
-          .firewall, .failure, "\(rule) drops client connections to listener \(listener.name) at \(closed[0].endpoint)",
-          "allow TCP port \(Spoken.list(ports)) to the VIPs")
       }
+      guard var worst: Finding = all.max(by: { $0.level < $1.level }) else { continue }
+      worst.closed = all.flatMap(\.closed)
+      let ports: [String] = Set(worst.closed.compactMap(\.transport.port)).sorted().map(String.init)
+      if ports.count > 1 { worst.remedy = "allow TCP port \(Spoken.list(ports)) to the VIPs" }
+      findings.append(worst)
+    }
+    return findings.compactMap(\.self)
   }
 }

@@ -73,16 +73,15 @@ package enum SteeringLook {
     var findings: [Finding] = []
     for peer in cluster.members where peer.name != cluster.node && peer.role == .voter {
       for isInput in [true, false] {
-        let fate = firewall.fate(
-          of: FirewallPacket(
-            hook: isInput ? .input : .output, interface: interface, source: isInput ? peer.address : own,
-            destination: isInput ? own : peer.address, transport: .udp(port: port)))
-        guard let rule = fate.drops.last else { continue }
-        findings.append(
-          Finding(
-            .firewall, fate.mayPass ? .note : level,
-            "\(rule) \(fate.mayPass ? "may drop" : "drops") the tunnel's packets \(isInput ? "from" : "to") \(peer.name)",
-            "allow UDP port \(port) from and to the members"))
+        let packet: FirewallPacket = FirewallPacket(
+          hook: isInput ? .input : .output, interface: interface, source: isInput ? peer.address : own,
+          destination: isInput ? own : peer.address, transport: .udp(port: port))
+        guard
+          let finding: Finding = firewall.finding(
+            about: packet, "the tunnel's packets \(isInput ? "from" : "to") \(peer.name)", level: level,
+            remedy: "allow UDP port \(port) from and to the members")
+        else { continue }
+        findings.append(finding)
       }
     }
     return findings.max { $0.level < $1.level }.map { [$0] } ?? []
