@@ -226,6 +226,10 @@ import Testing
     let configuration = try parse(cluster)
     #expect(try configuration.nodeName(option: "n1", hostname: "n2").text == "n1")
     #expect(try configuration.nodeName(option: nil, hostname: "n2").text == "n2")
+    #expect(try configuration.nodeName(option: nil, hostname: "new", former: NodeName("n3")).text == "n3")
+    #expect(throws: NodeNameFault.self) {
+      try configuration.nodeName(option: nil, hostname: "new", former: NodeName("n9"))
+    }
     #expect(try configuration.nodeName(option: nil, hostname: "n2.example.org").text == "n2")
     #expect(try parse("node: n3\n" + cluster).nodeName(option: nil, hostname: "n2").text == "n3")
     #expect(try parse(web).nodeName(option: nil, hostname: "any.example.org").text == "any.example.org")

@@ -47,7 +47,9 @@ def test_the_tutorial_works_as_written(machines):
                 assert json.loads(shell(nodes["n3"], "afloat status --json"))["alerts"]
     assert "exists" in shell(nodes["n1"], "afloat init --vip 192.0.2.100 --app 8080")
     assert nodes["n1"].run("afloat", "init", "--vip", "192.0.2.101", "--app", "8080", check=False).returncode == 3
-    assert "would not start as n2" in shell(nodes["n2"], "hostname other; afloat status || true; hostname n2")
+    assert "would not start as n2" in shell(nodes["n2"], "hostname n3; afloat status || true")
+    assert json.loads(shell(nodes["n2"], "hostname other; systemctl restart afloat; afloat status --json || true"))["node"] == "n2"
+    wait_until(lambda: all(one.run("afloat", "status", check=False).returncode == 0 for one in nodes.values()), 60, "its return", every=1)
     shell(nodes["n2"], "afloat key rotate && afloat members remove n3")
     wait_until(lambda: nodes["n3"].run("systemctl", "is-active", "afloat", check=False).stdout == "inactive\n", 20, "the end of n3")
     # One join is enough for a server that was forgotten while its agent was stopped.
