@@ -15,9 +15,12 @@ extension Doctor {
       cluster.members.contains(where: { $0.name == name && $0.role == .voter })
     else { return nil }
     let others = FirewallLook.look(cluster, listeners: [], served: [], zonePort: nil, silent: [])
-    return FirewallLook.look(cluster, listeners: loaded.configuration.listeners, served: [], zonePort: nil, silent: [])
-      .first { one in one.level == .failure && !others.contains { $0.closed == one.closed } }.map {
-        $0.message + ($0.remedy.map { " (\($0))" } ?? "")
-      }
+    return FirewallLook.look(
+      cluster, listeners: loaded.configuration.listeners, served: [], zonePort: nil, silent: [],
+      pools: loaded.configuration.pools
+    )
+    .first { one in one.level == .failure && !others.contains { $0.closed == one.closed } }.map {
+      $0.message + ($0.remedy.map { " (\($0))" } ?? "")
+    }
   }
 }

@@ -288,7 +288,8 @@ package struct Doctor: Sendable {
     let served = configuration.map { DirectLook.listeners(of: $0, servedAt: network.addresses, labels: []) } ?? []
     if cluster.isVoter { findings += DirectLook.bootOrder(served) }
     findings += FirewallLook.look(
-      cluster, listeners: configuration?.listeners ?? [], served: served, zonePort: zonePort, silent: silent)
+      cluster, listeners: configuration?.listeners ?? [], served: served, zonePort: zonePort, silent: silent,
+      pools: configuration?.pools ?? [])
     let portIsTaken = UDPTable.hasPort(cluster.group.port)
     if agent == nil, portIsTaken {
       findings.append(

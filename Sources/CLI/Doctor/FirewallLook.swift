@@ -162,14 +162,14 @@ package enum FirewallLook {
   /// `zonePort` is nil for a cluster without servers. `served` has the direct listeners of which this member is a server.
   static func look(
     _ cluster: ElectorConfiguration, listeners: [ListenerConfiguration], served: [DirectListener], zonePort: UInt16?,
-    silent: [IPAddress]
+    silent: [IPAddress], pools: [PoolConfiguration] = []
   ) -> [Finding] {
     var (chains, seen, findings) = read()
     let cluster = onUplink(cluster)
     let faults =
       judge(Firewall(chains), cluster)
       + ListenerLook.judge(Firewall(chains), listeners, cluster.vips, services: cluster.services ?? [])
-      + SteeringLook.judge(Firewall(chains), cluster)
+      + SteeringLook.judge(Firewall(chains), cluster) + ListenerLook.judge(Firewall(chains), serversIn: pools, cluster)
       + DirectLook.judge(Firewall(chains), served) { address in
         cluster.vips.first { $0.addresses.contains { $0.address == address } }?.interface
       }

@@ -7,6 +7,23 @@ package enum ListenerLook {
   /// Further ports of one listener are not judged.
   private static let maximumPortCount = 64
 
+  /// The other members' balancers connect to the servers on this member.
+  static func judge(_ firewall: Firewall, serversIn pools: [PoolConfiguration], _ cluster: ElectorConfiguration)
+    -> [Finding]
+  {
+    guard let own: IPAddress = cluster.members.first(where: { $0.name == cluster.node })?.address else { return [] }
+    let peer: IPAddress? = cluster.members.first { $0.name != cluster.node && $0.role == .voter }?.address
+    let ports: Set<UInt16> = Set(pools.flatMap(\.servers).filter { $0.endpoint.address == own }.map(\.endpoint.port))
+      .subtracting([0])
+    return ports.sorted().prefix(maximumPortCount).compactMap { port in
+      firewall.finding(
+        about: FirewallPacket(
+          hook: .input, interface: cluster.interfaces[0], source: peer, destination: own, transport: .tcp(port: port)),
+        "other members' connections to the server at port \(port)", level: .warning,
+        remedy: "allow TCP port \(port) from the members")
+    }
+  }
+
   package static func judge(
     _ firewall: Firewall, _ listeners: [ListenerConfiguration], _ vips: [VIPConfiguration],
     services: [ServiceConfiguration] = []

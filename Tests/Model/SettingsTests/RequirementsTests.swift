@@ -10,6 +10,19 @@ import Testing
     cluster + "vips: {web: {addresses: [192.0.2.100/24], requires: \(requires)}}\n" + web
   }
 
+  @Test func `a unit, a port and a script with arguments`() throws {
+    var (script, unit) = (ScriptCheck(path: "/bin/test"), ScriptCheck(unit: "haproxy.service"))
+    (script.arguments, unit.fall) = (["-e", "/a b"], 1)
+    let kinds = try parse(
+      file("[{unit: haproxy, fall: 1}, {port: 53/udp}, {port: 53}, {script: /bin/test, args: [-e, /a b]}]")
+    ).vips[0].requires.map(\.kind)
+    #expect(kinds == [.script(unit), .port(TransportPort(53, isUDP: true)), .port(TransportPort(53)), .script(script)])
+    for wrong in ["{unit: --all}", "{port: 0}", "{port: 53/sctp}", "{unit: a, args: [b]}", "{script: /a, args: [[b]]}"]
+    {
+      #expect(throws: (any Error).self) { try parse(file("[\(wrong)]")) }
+    }
+  }
+
   @Test("every kind, with its values")
   func everyKind() throws {
     let text = file(
@@ -56,7 +69,7 @@ import Testing
       ),
       (
         "[{file: /a, rise: 2}]",
-        "\"rise\" does not apply to file requirements (remove it; it is valid only together with `script`)"
+        "\"rise\" does not apply to file requirements (remove it; it is valid only together with `script` or `unit`)"
       ),
       (
         "[{script: /a, at_least: 2}]",

@@ -145,6 +145,12 @@ def test_a_firewall_that_lets_the_cluster_pass_is_fine(pair):
     assert only(examine(agent).of("firewall")).startswith("ok: no rule of nftables blocks heartbeats")
 
 
+@pytest.mark.parametrize(("rule", "level"), [("ct status dnat accept", "failure"), ("meta mark 7 accept", "warning")])
+def test_a_rule_for_rare_packets_does_not_make_a_firewall_fine(pair, rule, level):
+    nft(pair.agents[0].host, [rule, "tcp dport 7076 reject"])
+    assert only(examine(pair.agents[0]).of("firewall")).startswith(level)
+
+
 def test_missing_capabilities_are_named_with_what_they_cost(pair):
     agent = pair.agents[0]
     drop = "-cap_net_admin,-sys_nice,-setpcap".replace("cap_", "")
