@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from lab import pki, wait_until
+from lab import executables, pki, wait_until
 
 IN_AWS = "mount -t tmpfs none /sys/class; mkdir -p /sys/class/{dmi/id,net/eth0/device}; echo Amazon EC2 > /sys/class/dmi/id/sys_vendor;"
 
@@ -15,7 +15,9 @@ def host(stage):
 
 
 @pytest.fixture
-def init(host, afloat):
+def init(host):
+    afloat = Path(executables(), "afloat")
+
     def run(options, before=""):
         file = Path(host.directory, "afloat.yaml")
         file.unlink(missing_ok=True)
