@@ -85,7 +85,7 @@ let targets: [[Target]] = [
     "C",
     [
       .target(
-        name: "CLinux", dependencies: ["CNetlink"], linkerSettings: [.linkedLibrary("cap"), .linkedLibrary("resolv")]),
+        name: "CLinux", dependencies: ["CNetlink"], linkerSettings: ["cap", "m", "resolv"].map { .linkedLibrary($0) }),
       .target(
         name: "CGate", dependencies: ["CNetlink"], exclude: ["kernel"], linkerSettings: [.linkedLibrary("bpf")]),
       .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),
@@ -95,7 +95,7 @@ let targets: [[Target]] = [
       .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CExpat", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CLDNS", linkerSettings: [.linkedLibrary("dl")]),
-      .target(name: "CEmptyICU"),
+      .target(name: "CEmptyICU", linkerSettings: [.linkedLibrary("stdc++")]),
       .target(name: "CCodecs", linkerSettings: ["isal", "zstd", "brotlienc"].map { .linkedLibrary($0) }),
       .target(
         name: "CPasswords", linkerSettings: ["crypt", "crypto", ":libaprutil-1.so.0"].map { .linkedLibrary($0) }),
