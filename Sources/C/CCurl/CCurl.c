@@ -1,8 +1,11 @@
 #include "CCurl.h"
 
 #include <dlfcn.h>
+#include <linux/memfd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -18,6 +21,7 @@ enum {
   option_connected_data = 10313, option_connected_function = 20312,
   protocol_smtp = 1 << 16, protocol_smtps = 1 << 17, tls_required = 3,
   option_version = 84, option_timeout_ms = 155, option_method = 10036, option_signature = 10305, version_1_1 = 2, cancelled = 42,
+  option_forbid_reuse = 75, option_session_cache = 150, option_ca_file = 10065, unknown_option = 48, bad_ca_file = 77,
 };
 struct blob { const void *data; size_t count; unsigned copies; };
 struct list { const char *text; struct list *next; };
@@ -40,6 +44,7 @@ struct area {
 
 struct afloat_curl {
   void *easy;
+  int ca_file;
   char error[256];
   struct area head, body;
 };
@@ -65,6 +70,7 @@ static const char *load(void) {
 afloat_curl *afloat_curl_open(const char **error) {
   if ((*error = load())) return 0;
   afloat_curl *handle = calloc(1, sizeof *handle);
+  if (handle) handle->ca_file = -1;
   if (handle && (handle->easy = curl.init())) return handle;
   free(handle);
   *error = "out of memory";
@@ -73,6 +79,7 @@ afloat_curl *afloat_curl_open(const char **error) {
 
 void afloat_curl_close(afloat_curl *handle) {
   curl.cleanup(handle->easy);
+  if (handle->ca_file >= 0) close(handle->ca_file);
   free(handle);
 }
 
@@ -85,11 +92,31 @@ static size_t collect(char *bytes, size_t size, size_t count, void *target) {
   return count;
 }
 
+// libcurl before 7.77, as in RHEL 9, reads authorities only from a file.
+static int trust_by_file(afloat_curl *handle, struct blob authorities) {
+  if (handle->ca_file >= 0) close(handle->ca_file);
+  handle->ca_file = (int)syscall(SYS_memfd_create, "authorities", MFD_CLOEXEC);
+  if (handle->ca_file < 0) return bad_ca_file;
+  if (write(handle->ca_file, authorities.data, authorities.count) != (ssize_t)authorities.count) return bad_ca_file;
+  char path[32];
+  snprintf(path, sizeof path, "/proc/self/fd/%d", handle->ca_file);
+  // libcurl matches connections and sessions by this path, which may have other authorities in the next transfer.
+  int code = curl.set(handle->easy, option_forbid_reuse, 1L);
+  if (!code) code = curl.set(handle->easy, option_session_cache, 0L);
+  return code ? code : curl.set(handle->easy, option_ca_file, path);
+}
+
+static int trust_only(afloat_curl *handle, const char *pem) {
+  struct blob authorities = {pem, strlen(pem), 1};
+  int code = curl.set(handle->easy, option_ca_blob, &authorities);
+  if (code == unknown_option) code = trust_by_file(handle, authorities);
+  return code ? code : curl.set(handle->easy, option_ca_path, (char *)0);
+}
+
 #define SET(option, value) answer.code = answer.code ? answer.code : curl.set(handle->easy, option, value)
 
 afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request request) {
   struct list type = {"Content-Type: application/jose+json", 0}, target = {request.connect_to, 0};
-  struct blob authorities = {request.authorities, strlen(request.authorities), 1};
   afloat_curl_answer answer = {.head = handle->head.bytes, .body = handle->body.bytes};
   handle->head.count = handle->body.count = 0;
   handle->error[0] = 0;
@@ -107,10 +134,7 @@ afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request 
     SET(option_post_fields, request.body);
     SET(option_fields, &type);
   }
-  if (*request.authorities) {
-    SET(option_ca_blob, &authorities);
-    SET(option_ca_path, (char *)0);
-  }
+  if (!answer.code && *request.authorities) answer.code = trust_only(handle, request.authorities);
   if (*request.connect_to) {
     SET(option_connect_to, &target);
     SET(option_proxy, "");
@@ -147,7 +171,6 @@ static int connected(void *data, char *far, char *near, int far_port, int near_p
 
 afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter letter) {
   struct list no_expect = {"Expect:", 0}, fields = {"Content-Type: application/json", &no_expect}, to = {letter.to, 0};
-  struct blob authorities = {letter.authorities, strlen(letter.authorities), 1};
   afloat_curl_answer answer = {.head = handle->head.bytes};
   handle->head.count = handle->body.count = handle->error[0] = 0;
   SET(option_url, letter.url);
@@ -180,10 +203,7 @@ afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter lett
     SET(option_user, letter.user);
     SET(option_password, letter.password);
   }
-  if (*letter.authorities) {
-    SET(option_ca_blob, &authorities);
-    SET(option_ca_path, (char *)0);
-  }
+  if (!answer.code && *letter.authorities) answer.code = trust_only(handle, letter.authorities);
   if (!answer.code) answer.code = curl.perform(handle->easy);
   curl.get(handle->easy, info_status, &answer.status);
   answer.error = handle->error[0] ? handle->error : curl.words(answer.code);
@@ -196,7 +216,6 @@ afloat_curl_answer afloat_curl_ask(afloat_curl *handle, afloat_curl_call call) {
   struct list fields[call.field_count + 1];
   for (size_t index = 0; index < call.field_count; index++)
     fields[index] = (struct list){call.fields[index], index + 1 < call.field_count ? &fields[index + 1] : 0};
-  struct blob authorities = {call.authorities, strlen(call.authorities), 1};
   afloat_curl_answer answer = {.head = handle->head.bytes};
   handle->head.count = handle->error[0] = 0;
   SET(option_url, call.url);
@@ -219,10 +238,7 @@ afloat_curl_answer afloat_curl_ask(afloat_curl *handle, afloat_curl_call call) {
     SET(option_user, call.user);
     SET(option_password, call.password);
   }
-  if (*call.authorities) {
-    SET(option_ca_blob, &authorities);
-    SET(option_ca_path, (char *)0);
-  }
+  if (!answer.code && *call.authorities) answer.code = trust_only(handle, call.authorities);
   // libcurl before 7.80 lacks these options, so the caller is asked before connecting.
   curl.set(handle->easy, option_connected_data, call.context);
   if (curl.set(handle->easy, option_connected_function, call.connected) && call.connected(call.context, 0, 0, 0, 0))
