@@ -1,4 +1,4 @@
-// Looks up routes, and sets host routes in the main table, from which a routing daemon learns them.
+// Looks up routes, and sets the host routes that a routing daemon exports.
 
 internal import CLinux
 internal import Glibc
@@ -14,11 +14,13 @@ extension NetlinkConnection {
     return Array(list.prefix(max(0, Int(count))))
   }
 
-  /// Safe to repeat. Routes through other interfaces stay as they are.
-  package borrowing func setRoute(to address: IPAddress, through interface: UInt32, exists: Bool) throws(SystemError) {
+  /// Safe to repeat. Routes through other interfaces stay as they are. The default table is the main one.
+  package borrowing func setRoute(
+    to address: IPAddress, through interface: UInt32, table: UInt32? = nil, exists: Bool
+  ) throws(SystemError) {
     var route = afloat_host_route()
     (route.family, route.address) = (address.family.rawValue, address.raw)
-    (route.interface, route.table, route.goes_first) = (interface, AddressDetour.mainTable, 1)
+    (route.interface, route.table, route.goes_first) = (interface, table ?? AddressDetour.mainTable, 1)
     let code = -afloat_netlink_change_route(connection, exists ? 1 : 0, &route)
     guard code != 0, code != (exists ? EEXIST : ESRCH) else { return }
     throw SystemError("\(exists ? "add" : "remove") the route to \(address)", code: code)

@@ -15,7 +15,7 @@ struct BGPSetupCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "setup", abstract: "Print the lines that BIRD or FRR needs to announce your VIPs.",
     discussion: """
-      Reads only the configuration file. The command changes nothing, and needs no running agent.
+      Reads the configuration file and FRR's version. The command changes nothing, and needs no running agent.
 
       Exit status: 0 printed, 2 invalid configuration or usage.
       """)
@@ -26,6 +26,12 @@ struct BGPSetupCommand: ParsableCommand {
   @Option(
     name: .customLong("as"), help: ArgumentHelp("This host's AS number, for FRR's `router bgp`.", valueName: "number"))
   var system: UInt32?
+
+  @Option(help: ArgumentHelp("FRR's major version. Default: the installed one, or else 10.", valueName: "number"))
+  var frrVersion: UInt32?
+
+  /// From this version on, FRR exports no route to one of the host's addresses from the main table.
+  private static let firstFRRWithLocalRoutes: UInt32 = 10
 
   func validate() throws {
     if system == 0 { throw ValidationError("--as 0 is invalid: use this host's AS number, such as 64512") }
@@ -85,9 +91,38 @@ struct BGPSetupCommand: ParsableCommand {
       """
   }
 
+  /// vtysh has no option for its version, but its help says "Integrated shell for FRR (version 8.4.4)".
+  private static func installedFRRVersion() -> UInt32? {
+    guard let vtysh = ["/usr/bin/vtysh", "/usr/local/bin/vtysh"].first(where: Files.isExecutable),
+      let help = try? Program.run(vtysh, arguments: ["--help"], limit: 65_536, timeout: .seconds(5))
+    else { return nil }
+    let words: [Substring] = String(decoding: help.output, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+    guard let index = words.firstIndex(of: "(version"), index + 1 < words.count else { return nil }
+    return UInt32(String(words[index + 1].prefix(while: \.isNumber)))
+  }
+
   private func frr(_ versions: [UInt8]) -> String {
+    let first = Self.firstFRRWithLocalRoutes
+    let major: UInt32 = frrVersion ?? Self.installedFRRVersion() ?? first
+    let source: String
+    let advice: String
+    if major >= first {
+      source = "table-direct \(RouteFuse.table)"
+      advice = """
+        ! It needs FRR \(first) or later; otherwise use --frr-version.
+        ! After an upgrade from an older FRR, remove `redistribute kernel route-map afloat`, which may withdraw a held VIP.
+        ! If you redistribute kernel routes of your own, deny those through \(RouteFuse.device).
+        """
+    } else {
+      source = "kernel"
+      advice = """
+        ! If you redistribute kernel routes already, leave the block out, and add the entry above to your own route-map,
+        ! under an unused number below its other entries.
+        ! FRR \(first) needs other lines, so run this command again after that upgrade.
+        """
+    }
     let families = versions.map {
-      " address-family ipv\($0) unicast\n  redistribute kernel route-map afloat\n exit-address-family"
+      " address-family ipv\($0) unicast\n  redistribute \(source) route-map afloat\n exit-address-family"
     }
     let note = system == nil ? " Your own `router bgp NUMBER` must exist already; otherwise use --as." : ""
     return """
@@ -97,8 +132,7 @@ struct BGPSetupCommand: ParsableCommand {
       exit
       !
       ! This block extends the default BGP instance.\(note)
-      ! If you redistribute kernel routes already, leave the block out, and add the entry above to your own route-map,
-      ! under an unused number below its other entries.
+      \(advice)
       router bgp\(system.map { " \($0)" } ?? "")
       \(families.joined(separator: "\n"))
       exit

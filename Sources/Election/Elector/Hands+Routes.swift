@@ -58,8 +58,12 @@ extension Hands {
     }
     for address in renews ? wanted.union(routes.present) : wanted.symmetricDifference(routes.present) {
       do throws(SystemError) {
-        try netlink.setRoute(to: address, through: device, exists: wanted.contains(address))
-        if wanted.contains(address) { routes.present.insert(address) } else { routes.present.remove(address) }
+        // An address counts as present while either table has its route.
+        let exists = wanted.contains(address)
+        try netlink.setRoute(to: address, through: device, exists: exists)
+        if exists { routes.present.insert(address) }
+        try netlink.setRoute(to: address, through: device, table: RouteFuse.table, exists: exists)
+        if !exists { routes.present.remove(address) }
       } catch { if error.code != SystemError.noDevice, renews { reporter.warn("\(error)") } }
     }
     guard now >= routes.pulseAt else { return }

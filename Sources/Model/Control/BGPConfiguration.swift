@@ -29,6 +29,8 @@ extension VIPConfiguration {
 /// the elector's pulses stop. So a frozen node loses its routes, even though its daemon runs on.
 package enum RouteFuse {
   package static let device = "afloat0"
+  /// A routing table with a copy of each route. In the main table, FRR 10 prefers the address's own `local` route to ours.
+  package static let table: UInt32 = 7079
   package static let shortestTimeout = TimeSpan.seconds(1)
   package static let pulseInterval = TimeSpan.milliseconds(100)
   /// The elector sends pulses through the device itself. No IP packet begins like this, so no routed packet counts as one.
