@@ -1,6 +1,7 @@
 // What a firewall would do with a packet, as far as its rules can be read. An answer is never guessed: a rule with a
 // condition that is not understood may match or not, and both ways are followed.
 
+internal import Kernel
 package import Primitives
 
 /// A packet of ours, as rules see it.
@@ -32,7 +33,7 @@ package struct FirewallPacket: Equatable, Sendable {
   package var source: IPAddress?
   package var destination: IPAddress
   package var transport: Transport
-  /// No condition that is not understood holds for it.
+  /// No condition that is not understood holds for it, and no rule names its client.
   fileprivate var isOrdinary: Bool = false
 
   package init(
@@ -71,7 +72,9 @@ package indirect enum FirewallCondition: Equatable, Sendable {
   func holds(for packet: FirewallPacket) -> Answer {
     switch self {
     case .source(let ranges):
-      guard let source = packet.source else { return .perhaps }
+      guard let source = packet.source else {
+        return packet.isOrdinary && ranges.allSatisfy { $0.lowerBound == $0.upperBound } ? .no : .perhaps
+      }
       return ranges.contains { $0.contains(source) } ? .yes : .no
     case .destination(let ranges): return ranges.contains { $0.contains(packet.destination) } ? .yes : .no
     case .transport(let numbers): return numbers.contains(packet.transport.number) ? .yes : .no
@@ -87,7 +90,9 @@ package indirect enum FirewallCondition: Equatable, Sendable {
     case .connectionState(let states):
       // A TCP connection that cannot open never becomes established.
       if case .tcp = packet.transport { return states.contains("new") ? .yes : .no }
-      if packet.source == nil { return states.contains("new") ? .yes : .no }
+      if packet.source == nil || packet.transport.port == SteeringTunnel.port {
+        return states.contains("new") ? .yes : .no
+      }
       // A multicast is never answered, so it belongs to no connection; unicasts both ways come to be one.
       let isMulticast = packet.destination.isMulticast
       if states.contains("new") { return isMulticast || states.contains("established") ? .yes : .perhaps }

@@ -168,7 +168,9 @@ package enum FirewallLook {
     let cluster = onUplink(cluster)
     let faults =
       judge(Firewall(chains), cluster)
-      + ListenerLook.judge(Firewall(chains), listeners, cluster.vips, services: cluster.services ?? [])
+      + ListenerLook.judge(
+        Firewall(chains), listeners, cluster.vips, services: cluster.services ?? [],
+        listening: ListenerLook.listeningPorts(beside: cluster))
       + SteeringLook.judge(Firewall(chains), cluster) + ListenerLook.judge(Firewall(chains), serversIn: pools, cluster)
       + DirectLook.judge(Firewall(chains), served) { address in
         cluster.vips.first { $0.addresses.contains { $0.address == address } }?.interface

@@ -23,7 +23,7 @@ enum FirewallManager {
     return findings.map { finding in
       var changed: Finding = finding
       if finding.closed.contains(where: { $0.hook == .input }) {
-        changed.remedy = finding.remedy.map { "\($0); with \(self), run: \(command)" }
+        changed.remedy = finding.remedy.map { "\($0); to admit all sources with \(self), run: \(command)" }
       }
       return changed
     }
@@ -37,7 +37,7 @@ enum FirewallManager {
         }
       ).sorted()
     }
-    guard self == .firewalld else { return ports(closed).map { "ufw allow \($0)" } }
+    guard self == .firewalld else { return ports(closed).map { "ufw prepend allow \($0)" } }
     return Dictionary(grouping: closed, by: \.interface).sorted { $0.key < $1.key }.flatMap { interface, packets in
       let options: String = (Self.zoneOption(of: interface) + ports(packets).map { "--add-port=\($0)" }).joined(
         separator: " ")

@@ -1,11 +1,25 @@
 // Rules of this host's firewall that would stop the clients of a listener, also on a standby that has none yet.
 
 package import Control
+internal import Kernel
 internal import Primitives
 
 package enum ListenerLook {
   /// Further ports of one listener are not judged.
   private static let maximumPortCount = 64
+
+  /// The ports of this host's programs that a VIP would serve, other than DHCP's and the cluster's own.
+  static func listeningPorts(beside cluster: ElectorConfiguration) -> [TransportPort] {
+    let all: [TransportPort] = [false, true].flatMap { isUDP in
+      ((try? ConnectionTable.listeners(isUDP: isUDP)) ?? []).filter(\.address.isUnspecified).map {
+        TransportPort($0.port, isUDP: isUDP)
+      }
+    }
+    let served: Set<TransportPort> = Set(all).filter {
+      ![68, 546, cluster.group.port].contains($0.number) && $0.number < 32_768
+    }
+    return Array(served.sorted { $0.number < $1.number }.prefix(maximumPortCount))
+  }
 
   /// The other members' balancers connect to the servers on this member.
   static func judge(_ firewall: Firewall, serversIn pools: [PoolConfiguration], _ cluster: ElectorConfiguration)
@@ -26,7 +40,7 @@ package enum ListenerLook {
 
   package static func judge(
     _ firewall: Firewall, _ listeners: [ListenerConfiguration], _ vips: [VIPConfiguration],
-    services: [ServiceConfiguration] = []
+    services: [LeasedService] = [], listening: [TransportPort] = []
   ) -> [Finding] {
     func judge(
       _ port: TransportPort, _ address: IPAddress, _ vip: VIPConfiguration, _ what: String,
@@ -49,6 +63,9 @@ package enum ListenerLook {
       var ports: [TransportPort] = services.filter { $0.vip == vip.name }.flatMap(\.ports).map { TransportPort($0) }
       for case .port(let port) in vip.requires.map(\.kind) { ports.append(port) }
       findings += ports.map { judge($0, address, vip, "the clients of VIP \(vip.name)", .warning) }
+      guard ports.isEmpty, listeners.isEmpty, vip.steering == nil else { continue }
+      findings += listening.compactMap { judge($0, address, vip, "the clients of a program", .note) }.prefix(4).map(
+        Optional.some)
     }
     for listener in listeners {
       var all: [Finding] = []

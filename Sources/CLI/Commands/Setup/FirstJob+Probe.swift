@@ -13,6 +13,10 @@ extension FirstJob {
   func probe(own: IPAddress, vip: IPAddress) throws -> [String] {
     var warnings: [String?] = followPort.compactMap { TransportPort($0) }.map { Self.bindWarning($0, at: vip) }
     guard let app else { return warnings.compactMap(\.self) }
+    if app == listenerPort, hosts.contains(where: { [own, vip].contains(IPAddress($0)) }) {
+      throw ChangeStatus.invalid.failure(
+        "--servers includes this machine, on which Afloat would take port \(app) (choose another --port)")
+    }
     if servers == nil { warnings.append(Self.bindWarning(TransportPort(app), at: own)) }
     let addresses: [IPAddress] = tcp ? [] : servers == nil ? [own] : hosts.compactMap { IPAddress($0) }
     for end in addresses.prefix(Self.maximumProbeCount).map({ Endpoint(address: $0, port: app) })

@@ -51,6 +51,9 @@ struct FirstJob: ParsableArguments {
     if servers != nil, hosts.isEmpty || hosts.contains(where: { $0.contains(":") && IPAddress($0) == nil }) {
       throw ValidationError("--servers takes addresses or host names without ports, such as 192.0.2.21,192.0.2.22")
     }
+    if app != nil, followPort.contains(where: { TransportPort($0) == TransportPort(listenerPort) }) {
+      throw ValidationError("Afloat itself listens on port \(listenerPort) (leave --follow-port out)")
+    }
     if servers == nil, app == listenerPort {
       throw ValidationError(
         "the application and Afloat cannot both listen on port \(listenerPort) (choose another --port, or use only --follow-port \(listenerPort))"

@@ -84,7 +84,13 @@ struct InitCommand: ParsableCommand {
   private func say(_ line: String) { if !connection.json { Terminal.write(Words.printable(line) + "\n") } }
 
   private func explain(_ rules: FirstAccessRules) {
-    if rules.opensNetwork { say("`postgresql.hba_last` lets clients in the VIP's network log in with a password") }
+    if rules.opensNetwork {
+      say(
+        route.yaml == nil
+          ? "`postgresql.hba_last` lets clients in the VIP's network log in with a password"
+          : "`postgresql.hba_last` admits only this machine's network, which may be a single address (add your clients there)"
+      )
+    }
     if let rule = rules.wideRules.first {
       say(
         "Afloat sets listen_addresses to * when the third member joins, so '\(rule)' in pg_hba.conf "
@@ -115,7 +121,10 @@ struct InitCommand: ParsableCommand {
       throw ChangeStatus.refused.failure(
         "\(secret) is missing (save the credentials for the cloud's API there, with mode 600)")
     }
-    if !Files.exists(config) { connection.warn(try job.probe(own: file.address, vip: file.vip.address)) }
+    if !Files.exists(config) {
+      let isTranslated: Bool = parsed.vips.first?.isTranslated(by: parsed.cloud) == true
+      connection.warn(try job.probe(own: file.address, vip: isTranslated ? file.address : file.vip.address))
+    }
     if !Files.exists(config), file.reach == nil,
       let owner = AddressProbe.owner(of: file.vip.address, on: file.interface)
     {
