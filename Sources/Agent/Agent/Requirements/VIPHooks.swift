@@ -32,7 +32,8 @@ struct VIPHooks {
       let known = held.removeValue(forKey: event.subject)
       run(vip ?? known, .lost, event.cause)
     case .vipAddressFailed: run(vip, .failed, event.cause)
-    case .memberAlive, .memberSuspect, .memberDead, .pathLost, .pathBack, .handoverDone, .warning: break
+    case .memberAlive, .memberSuspect, .memberDead, .pathLost, .pathBack, .handoverDone, .connectionsEnded, .warning:
+      break
     }
   }
 
