@@ -60,7 +60,7 @@ extension Hands {
     }
   }
 
-  private func probe(_ address: IPAddress, through link: NetworkLink?) {
+  func probe(_ address: IPAddress, through link: NetworkLink?) {
     guard let link, link.hardwareAddress != 0 else { return }
     let byteCount = address.family == .v4 ? ARPAnnouncement.paddedByteCount : NeighbourAdvertisement.byteCount
     withUnsafeTemporaryAllocation(byteCount: byteCount, alignment: 8) { frame in

@@ -11,7 +11,7 @@ from lab.zone import succeeded
 
 
 def test_a_drain_and_a_stop_wait_for_requests_and_the_rest_is_reset(stage):
-    cluster = stage.cluster(backends=1, vip_options={"quorum": "majority"}, extra=["balancer: {stop_timeout: 30s}"])
+    cluster = stage.cluster(backends=1, vip_options={"quorum": "majority", "lease": "1s"}, extra=["balancer: {stop_timeout: 30s}"])
 
     def begin_request():
         wait_until(lambda: cluster.holder() and len(cluster.holder().query("vips")[0]["eligible"]) == 3, 30, "three eligible members")
