@@ -21,7 +21,7 @@ enum {
   option_connected_data = 10313, option_connected_function = 20312,
   protocol_smtp = 1 << 16, protocol_smtps = 1 << 17, tls_required = 3,
   option_version = 84, option_timeout_ms = 155, option_method = 10036, option_signature = 10305, version_1_1 = 2, cancelled = 42,
-  option_forbid_reuse = 75, option_session_cache = 150, option_ca_file = 10065, unknown_option = 48, bad_ca_file = 77,
+  option_fresh_connection = 74, option_session_cache = 150, option_ca_file = 10065, unknown_option = 48, bad_ca_file = 77,
 };
 struct blob { const void *data; size_t count; unsigned copies; };
 struct list { const char *text; struct list *next; };
@@ -101,7 +101,7 @@ static int trust_by_file(afloat_curl *handle, struct blob authorities) {
   char path[32];
   snprintf(path, sizeof path, "/proc/self/fd/%d", handle->ca_file);
   // libcurl matches connections and sessions by this path, which may have other authorities in the next transfer.
-  int code = curl.set(handle->easy, option_forbid_reuse, 1L);
+  int code = curl.set(handle->easy, option_fresh_connection, 1L);
   if (!code) code = curl.set(handle->easy, option_session_cache, 0L);
   return code ? code : curl.set(handle->easy, option_ca_file, path);
 }
