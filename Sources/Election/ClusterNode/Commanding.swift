@@ -49,6 +49,7 @@ extension NodeCore {
       if keepsWithoutCarrier(vip.value) { drop(vip, cause: .noCarrier, now: now, effects: &effects) }
       noteAnswer(for: vip, now: now)
     case .disputed(let vip, let member): yieldIfCutOff(vip, to: member, now: now, effects: &effects)
+    case .lacksAddress(let lacks): lacksAddress = lacks
     case .intentsDigest(let digest): intentsDigest = digest
     case .service(let order): handle(order, now: now, effects: &effects)
     case .move(let vip, let to):

@@ -130,6 +130,8 @@ package enum Command: Hashable, Sendable {
   case checks(VIPIndex, CheckResults)
   /// The balancer hangs, and may recover. This comes before the requirements that it fails.
   case balancerStalled(Bool)
+  /// The machine has none of this member's configured addresses.
+  case lacksAddress(Bool)
   case move(VIPIndex, to: MemberIndex)
   /// The balancer has quietened the VIP.
   case handoverReady(VIPIndex)

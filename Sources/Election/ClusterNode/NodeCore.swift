@@ -42,6 +42,7 @@ struct NodeCore: ~Copyable {
 
   var draining = false
   var isBalancerStalled = false
+  var lacksAddress: Bool = false
   var leaving = false
   var hasCarrier = true
   var intentsDigest: UInt64 = 0

@@ -21,9 +21,9 @@ extension NodeCore {
   private var heedsAnswers: Bool { mayHold && otherMemberCount > 0 && configuration.aloneAfter > .zero }
   var looksForHolders: Bool { heedsAnswers && !isEchoed }
 
-  /// Of only two members, neither can tell which one is cut off.
+  /// Of only two members, neither can tell which one is cut off, unless it has lost its address.
   var isCutOff: Bool {
-    guard heedsAnswers, otherMemberCount > 1 else { return false }
+    guard heedsAnswers, otherMemberCount > 1 || lacksAddress else { return false }
     for slot in 0..<memberCount where slot != selfIndex.value {
       if members.isAlive(MemberIndex(slot)) { return false }
     }

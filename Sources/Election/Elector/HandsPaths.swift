@@ -42,9 +42,12 @@ extension Hands {
   }
 
   func noteOwnAddresses() {
+    func lacksAll() -> Bool { shared.paths.allSatisfy { $0.lacksAddress.load(ordering: .relaxed) } }
+    let before: Bool = lacksAll()
     for (path, own) in zip(shared.paths, plan.addresses) {
       path.lacksAddress.store(!otherAddresses.contains { $0.prefix.address == own }, ordering: .relaxed)
     }
+    if lacksAll() != before { tellNode(.command(.lacksAddress(!before))) }
   }
 
   /// One event for each interface, however many members are concerned.

@@ -46,7 +46,7 @@ enum NodeOrder: Sendable {
   var mustArrive: Bool {
     switch self {
     case .command(.addressResult), .command(.addressRemoved), .command(.service), .command(.connectionsEnded),
-      .command(.deferDrain), .reconfigure, .voters:
+      .command(.deferDrain), .command(.lacksAddress), .reconfigure, .voters:
       true
     case .command: false
     }
