@@ -73,12 +73,14 @@ import Testing
 
   @Test func `the preflight of a move refuses a target that is dead or may not hold the VIP`() throws {
     var sources = try healthy()
-    func obstacle() -> String? { MoveAdvice.obstacle(toMoving: sources.view.elector!.vips[0], to: n2, sources.view) }
-#expect(obstacle() == nil)
-sources.view.elector!.vips[0].eligible = [n1]
-#expect(obstacle()?.contains("not eligible") == true)
-sources.view.elector!.members[1] = member(n2, .dead)
-#expect(obstacle() == "that node is not alive")
+    func obstacle() -> String? {
+      MoveAdvice.obstacle(toMoving: sources.view.elector!.vips[0], to: n2, sources.view, isDrained: false)
+    }
+    #expect(obstacle() == nil)
+    sources.view.elector!.vips[0].eligible = [n1]
+    #expect(obstacle()?.contains("not eligible") == true)
+    sources.view.elector!.members[1] = member(n2, .dead)
+    #expect(obstacle() == "that node is not alive")
   }
 
   @Test func `a dead member degrades, and the verdict says what may still fail`() throws {

@@ -31,3 +31,14 @@ def test_a_drill_finds_a_firewall_that_drops_only_the_vip(stage):
     failed, back = json.loads(done.stdout)["drills"][0]["members"]
     assert (done.returncode, failed["node"], failed["result"], back["result"]) == (1, standby.name, "failed", "served"), done.stdout
     assert f"cannot reach {cluster.vip}:80" in failed["detail"] and holder.holder() == holder.name
+
+
+def test_a_drill_finds_a_standby_without_the_holders_program(stage):
+    cluster = stage.cluster(nodes=2)
+    holder = cluster.holder()
+    wait_until(lambda: len(holder.query("vips")[0]["eligible"]) == 2, 20, "an eligible standby")
+    with holder.host.socket() as program:
+        program.bind(("", 81))
+        program.listen()
+        done = next(agent for agent in cluster.agents if agent is not holder).afloat("drill")
+    assert done.returncode == 1 and f"cannot reach {cluster.vip}:81" in done.stdout and holder.holder() == holder.name

@@ -79,6 +79,8 @@ def test_tls_servers_on_other_machines_get_a_vip(machines):
     lan = nodes[0].host.lan
     pki.self_signed("kubernetes").write(pem := Path(lan.client.directory, "api.pem"))
     servers = [host.start("openssl", "s_server", "-www", "-accept", "6443", "-cert", str(pem), log="api.log") for host in lan.backends]
+    for number, host in enumerate(lan.backends, 21):
+        host.run("ip", "address", "add", f"192.0.2.{number}/24", "dev", "eth0")
     follow("A Kubernetes API", nodes)
     servers[0].kill()
     nodes[0].cut_power()

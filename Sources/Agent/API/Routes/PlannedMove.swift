@@ -102,7 +102,11 @@ struct PlannedMove {
         throw Refusal(.conflict, "\(name) has no holder, so there is nothing to move; see afloat status")
       }
       if holder == target { throw Refusal(.conflict, "\(target) already holds \(name)") }
-      guard let why: String = MoveAdvice.obstacle(toMoving: vip, to: target, view) else { return (vip, holder) }
+      // The elector learns of a drain only with that member's next heartbeat.
+      let isDrained: Bool = await agent.drains.drains().contains { $0.node == target.text }
+      guard let why: String = MoveAdvice.obstacle(toMoving: vip, to: target, view, isDrained: isDrained) else {
+        return (vip, holder)
+      }
       guard Clock.monotonic < deadline else {
         throw Refusal(
           .conflict, MoveAdvice.words(name, to: target, why: why, elector, agent.configuration.cluster?.members ?? []))

@@ -6,13 +6,15 @@ package import Primitives
 
 package enum MoveAdvice {
   /// The reason for which the holder's elector would refuse, as far as this node can see.
-  package static func obstacle(toMoving vip: VIPStatus, to target: NodeName, _ view: NodeView) -> String? {
+  package static func obstacle(toMoving vip: VIPStatus, to target: NodeName, _ view: NodeView, isDrained: Bool)
+    -> String?
+  {
     guard let member: MemberStatus = view.elector?.members.first(where: { $0.name == target }), member.state != .dead
     else { return "that node is not alive" }
     if view.links.contains(where: { !$0.isHeard && Set([$0.hearer, $0.other]) == [target, vip.holder ?? target] }) {
       return "that node and the holder do not receive each other's heartbeats"
     }
-    if member.draining { return "that node is drained (run afloat undrain first)" }
+    if isDrained || member.draining { return "that node is drained (run afloat undrain first)" }
     if !vip.eligible.contains(target) {
       return "that node is not eligible now (run `afloat vips` on that node to see why)"
     }

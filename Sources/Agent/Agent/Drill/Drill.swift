@@ -30,6 +30,7 @@ struct Drill: ClusterReading, Sendable {
   let agent: any RunningAgent
   let name: String
   let watch: TimeSpan
+  let furtherPorts: Set<UInt16>
 
   private var service: ServiceConfiguration? { plan.services.first { $0.name == name } }
   private var vip: VIPConfiguration? { plan.cluster.vips.first { $0.name == (service.map(\.vip) ?? name) } }
@@ -50,6 +51,9 @@ struct Drill: ClusterReading, Sendable {
     for attempt in 0..<Self.baselineAttempts where attempt < Self.lossLimit || baseline.open.isEmpty {
       if attempt >= Self.lossLimit { try? await Task.sleep(for: Self.interval) }
       baseline.open.formUnion(await probe(origin).open)
+    }
+    guard holder == origin else {
+      return APIDrill(name: name, error: "\(name) has just left \(origin) (see afloat events)")
     }
     let standbys: [NodeName] = plan.cluster.members.filter { $0.role == .voter && $0.name != origin }.map(\.name)
     var lines: [APIDrill.Member] = []
@@ -108,7 +112,7 @@ struct Drill: ClusterReading, Sendable {
     }
     guard let baseline else { return .init(origin.text, .skipped, "the drill has ended early") }
     var line: APIDrill.Member = await judge(origin, baseline, for: .zero)
-    if line.result == .served { line.detail = "it has \(name), as before the drill" }
+    if line.result == .served, !baseline.open.isEmpty { line.detail = "it has \(name), as before the drill" }
     return line
   }
 
@@ -164,7 +168,7 @@ struct Drill: ClusterReading, Sendable {
 
   private func probe(_ holder: NodeName) async -> DrillProbe.Result {
     guard let vip else { return DrillProbe.Result() }
-    return await DrillProbe(cluster: cluster).ask(about: vip.name, besides: holder)
+    return await DrillProbe(cluster: cluster, furtherPorts: furtherPorts).ask(about: vip.name, besides: holder)
   }
 
   private func badChecks(of member: NodeName) -> Checks {

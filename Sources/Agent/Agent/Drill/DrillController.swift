@@ -12,13 +12,20 @@ actor DrillController: AgentPart, ClusterReading {
   init(_ cluster: Cluster) { self.cluster = cluster }
 
   nonisolated func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
-    table.get(Endpoints.drillPlans) { _ in self.plans }
+    table.get(Endpoints.drillPlans) { _ in await self.surveyedPlans() }
     table.post(Endpoints.drill) { request, _ in try await self.drill(request, agent) }
   }
 
   nonisolated func receive(_ event: PeerEvent) {
-    guard case (.probeVIP(let vip), let reply)? = event.command(DrillProbe.Command.self) else { return }
-    reply.send(after: { try ChannelAnswer(encoding: await DrillProbe(cluster: self.cluster).run(at: vip)) })
+    guard let (command, reply) = event.command(DrillProbe.Command.self) else { return }
+    reply.send(after: {
+      switch command {
+      case .probeVIP(let vip, let ports):
+        return try ChannelAnswer(encoding: await DrillProbe(cluster: self.cluster, furtherPorts: ports).run(at: vip))
+      case .surveyVIP(let vip): return try ChannelAnswer(encoding: await HolderSurvey.take(of: vip, self.cluster.plan))
+      case .isDrilling: return try ChannelAnswer(encoding: await self.running != nil)
+      }
+    })
   }
 
   /// The drill ends early, and returns the VIP.
@@ -46,6 +53,28 @@ actor DrillController: AgentPart, ClusterReading {
       }
   }
 
+  private func surveyedPlans() async -> [APIDrillPlan] {
+    var all: [APIDrillPlan] = plans
+    for index in all.indices where all[index].cost == nil {
+      guard await HolderSurvey.ask(about: all[index].name, cluster).hasForwarded else { continue }
+      all[index].cost = "the return of VIP \(all[index].name) would reset its idle connections behind NAT or IPVS"
+    }
+    return all
+  }
+
+  /// This member counts as drilling already, so of two drills that begin together at most one runs.
+  private func drillAlone(_ name: String, watch: TimeSpan, _ agent: any RunningAgent) async -> APIDrill {
+    for peer in peers.connected.sorted() {
+      guard
+        await peers.request(DrillProbe.Command.isDrilling, of: peer, timeout: .seconds(1))?.decoded(as: Bool.self)
+          == true
+      else { continue }
+      return APIDrill(name: name, error: "another drill is under way on \(peer)")
+    }
+    let ports: Set<UInt16> = await HolderSurvey.ask(about: name, cluster).ports
+    return await Drill(cluster: cluster, agent: agent, name: name, watch: watch, furtherPorts: ports).run()
+  }
+
   private func drill(_ request: APIDrillRequest, _ agent: any RunningAgent) async throws -> APIDrill {
     let watch: Int64 = request.watchMilliseconds ?? APIDrillRequest.usualWatchMilliseconds
     guard APIDrillRequest.watchMilliseconds.contains(watch) else {
@@ -55,9 +84,8 @@ actor DrillController: AgentPart, ClusterReading {
       throw Refusal(.notFound, "there is no VIP or service \(request.name)")
     }
     guard running == nil else { throw Refusal(.conflict, "another drill is under way") }
-    let drill: Drill = Drill(cluster: cluster, agent: agent, name: request.name, watch: .milliseconds(watch))
     // A task of its own goes on when the client leaves.
-    let task: Task<APIDrill, Never> = Task { await drill.run() }
+    let task: Task<APIDrill, Never> = Task { await drillAlone(request.name, watch: .milliseconds(watch), agent) }
     running = task
     defer { running = nil }
     let result: APIDrill = await task.value

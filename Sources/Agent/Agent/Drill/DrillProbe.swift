@@ -8,7 +8,9 @@ internal import Primitives
 
 struct DrillProbe: ClusterReading {
   enum Command: Codable, Sendable {
-    case probeVIP(String)
+    case probeVIP(String, furtherPorts: Set<UInt16>)
+    case surveyVIP(String)
+    case isDrilling
   }
 
   /// All lists are empty if the prober's packets for the VIP would stay on its own host.
@@ -22,9 +24,10 @@ struct DrillProbe: ClusterReading {
 
   private static let timeout: TimeSpan = .milliseconds(400)
   /// Further addresses and ports of a VIP are not probed.
-  private static let maximumCount: Int = 64
+  static let maximumCount: Int = 64
 
   let cluster: Cluster
+  let furtherPorts: Set<UInt16>
 
   /// Asks the members other than `holder` in turn, up to the first one that can probe. An earlier release does not respond.
   func ask(about vip: String, besides holder: NodeName) async -> Result {
@@ -33,7 +36,8 @@ struct DrillProbe: ClusterReading {
       let result: Result? =
         member == plan.node
         ? await run(at: vip)
-        : await peers.request(Command.probeVIP(vip), of: member, timeout: .seconds(1))?.decoded(as: Result.self)
+        : await peers.request(Command.probeVIP(vip, furtherPorts: furtherPorts), of: member, timeout: .seconds(1))?
+          .decoded(as: Result.self)
       if let result, !result.isEmpty { return result }
     }
     return Result()
@@ -44,10 +48,10 @@ struct DrillProbe: ClusterReading {
       return Result()
     }
     let binds: [Endpoint] = (bindsOfVIPs ?? []) + freshReports.values.flatMap { $0.network?.servedPorts ?? [] }
-    let ofService: [UInt16] = plan.services.filter { $0.vip == name }.flatMap(\.ports)
+    let others: [UInt16] = plan.services.filter { $0.vip == name }.flatMap(\.ports) + furtherPorts
     let targets: [Endpoint] = vip.addresses.map(\.address).filter { Host.source(toward: $0) ?? $0 != $0 }.flatMap {
       address in
-      Set(binds.filter { $0.address.receives(at: address) }.map(\.port) + ofService).sorted().map {
+      Set(binds.filter { $0.address.receives(at: address) }.map(\.port) + others).sorted().map {
         Endpoint(address: address, port: $0)
       }
     }

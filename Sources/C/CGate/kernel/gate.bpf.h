@@ -108,7 +108,7 @@ static __always_inline int relay(struct __sk_buff *packet, __u32 slot, int is_v6
 enum { any_handover = 1 };
 
 // A reply without a socket is forwarded. After NAT to this host itself, the socket has another port or address.
-static __always_inline int is_translated(struct __sk_buff *packet, struct bpf_sock_tuple *reply, int is_v6) {
+static __always_inline int is_reply_by_nat(struct __sk_buff *packet, struct bpf_sock_tuple *reply, int is_v6) {
   struct bpf_sock *socket = packet->sk;
   if (!socket || socket->src_port != bpf_ntohs(is_v6 ? reply->ipv6.sport : reply->ipv4.sport)) return 1;
   return is_v6 ? socket->src_ip6[3] != reply->ipv6.saddr[3] : socket->src_ip4 != reply->ipv4.saddr;
@@ -158,7 +158,7 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
   // Where nobody listens any more an opening would be refused.
   if (is_opening) return state_of(packet, tuple, is_v6) ? pass() : otherwise;
   // This connection stays here if the VIP comes back.
-  if (!is_open && direction == OUTPUT && is_translated(packet, tuple, is_v6)) note_forwarded(tuple, is_v6);
+  if (!is_open && direction == OUTPUT && is_reply_by_nat(packet, tuple, is_v6)) note_forwarded(tuple, is_v6);
   // What comes by lo comes from here. What has a tag is judged again on its VLAN's interface, where the previous holder is. What
   // is for another host (a switch floods, and this interface listens to all) is none of ours.
   int may_forward = direction == INPUT && packet->ifindex != 1 && !packet->vlan_present && packet->pkt_type == packet_host &&
