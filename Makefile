@@ -17,7 +17,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package clean test-upgrade prove judge run
+.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable clean test-upgrade prove judge run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -27,7 +27,7 @@ packages-for-%:
 	@cluster/lab/install-dependencies $*
 
 dependencies:  ## install the Debian packages of all targets now; each target installs its own anyway
-	@cluster/lab/install-dependencies build lint package demo demo-sites test guest judge benchmark
+	@cluster/lab/install-dependencies build lint package portable demo demo-sites test guest platforms judge benchmark
 
 build: packages-for-build  ## release build: .build/release/afloat with its two helper executables beside it
 	packaging/compile programs
@@ -60,7 +60,7 @@ sim: packages-for-build packages-for-runner  ## simulate over many seeds: make s
 fuzz: packages-for-build packages-for-runner  ## run every fuzzer for a while: make fuzz SECONDS=120 AREA=http
 	@$(RUN) fuzz $(AREAS) --seconds $(or $(SECONDS_EACH),$(SECONDS),120)
 
-prove: packages-for-test packages-for-guest  ## the long proofs of AREA=, within 90 minutes; without it those of all areas, for hours
+prove: packages-for-test packages-for-guest packages-for-platforms  ## the long proofs of AREA=, within 90 minutes; without it those of all areas, for hours
 	@$(RUN) prove $(AREAS)
 
 judge: packages-for-judge build  ## every fault on every set-up, or CELLS="three */mtu"; ARGS=--help explains the marks and options
@@ -145,6 +145,12 @@ uninstall:  ## remove what `make install` with the same PREFIX and DESTDIR has i
 
 package: packages-for-package build  ## Debian packages: .build/package/afloat_VERSION_ARCH.deb, and one with debug symbols
 	@packaging/build $(PACKAGE_VERSION)
+
+portable: packages-for-portable package  ## for other systems, in .build/portable: a .deb, an RPM, a tarball, an OCI image and its Compose file
+	@rm -rf .build/portable
+	packaging/portable/build .build/package/afloat_*.deb .build/portable
+	packaging/container/build .build/package/afloat_*.deb .build/portable
+	@ls -l .build/portable/* | awk '{ printf "  %-80s %5.1f MB\n", $$NF, $$5 / 1e6 }'
 
 clean:  ## remove everything built
 	rm -rf .build
