@@ -55,12 +55,12 @@ def test_each_format_is_installed_upgraded_and_removed(stage: Any, built: Callab
         await_service(machine)
         loaded = shell(machine, "for pid in $(pgrep afloat); do cat /proc/$pid/maps || true; done")
         assert all(f"/lib/afloat/lib{name}.so" in loaded for name in ("bpf", "isal", "nghttp2"))
-        before = shell(machine, "pgrep -u afloat afloat-elector")
+        before = shell(machine, "pgrep -u afloat -f afloat-elector")
 
         shell(machine, install, "next")
         assert shell(machine, verify, "next") == ""
         await_service(machine)
-        assert shell(machine, "pgrep -u afloat afloat-elector") != before
+        assert shell(machine, "pgrep -u afloat -f afloat-elector") != before
         machine.reboot()
         await_service(machine)
 
