@@ -67,3 +67,18 @@ def test_downloads_survive_ten_moves_and_restarts(stage, seed):
     for agent in cluster.agents:
         if agent.name != first.holder():
             lets_go_in_the_end(addresses, agent)
+
+
+@pytest.mark.slow
+def test_a_busy_connection_by_nat_to_the_host_itself_survives_the_return(stage):
+    cluster, addresses = echo_cluster(stage, "both", timing={"heartbeat": "200ms"})
+    first = cluster.holder()
+    first.host.run("nft", f"""table inet ports {{ chain in {{
+        type nat hook prerouting priority -100; tcp dport 999 dnat to :{SERVICE}; }}; }}""")
+    lines = [Line(cluster.lan.client, one, 999) for one in addresses]
+    for target in (next(one for one in cluster.agents if one is not first), first):
+        assert all(line.asks("before") for line in lines)
+        lines.append(Line(cluster.lan.client, addresses[0], SERVICE))
+        move(cluster, target.name)
+        time.sleep(1.2)
+    assert all(line.asks("after") for line in lines)

@@ -1,6 +1,9 @@
 """A dry run and its command reach the same verdict, and `reload` knows the risks that `apply` knows."""
 
 import re
+import time
+
+import pytest
 
 from lab import wait_until
 from lab.zone import succeeded
@@ -61,3 +64,16 @@ def test_a_member_with_a_new_address_gets_the_version_that_lists_it(members):
     moved.start()
     cluster.wait_until_calm()
     assert cluster.have(text)
+
+
+@pytest.mark.slow
+def test_a_standby_that_loses_its_address_leaves_the_vip_to_the_holder(stage):
+    cluster = stage.cluster(nodes=2, cluster={"transport": "unicast"})
+    holder = cluster.holder()
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    standby.host.run("ip", "-batch", "-", input=f"address del {standby.host.address}/24 dev eth0\naddress add 192.0.2.23/24 dev eth0\n")
+    time.sleep(3)
+    wait_until(lambda: cluster.holders() == [holder], 20, "one holder")
+    for _ in range(20):
+        time.sleep(0.5)
+        assert cluster.holders() == [holder]
