@@ -37,10 +37,13 @@ ENVIRONMENT = {
 BOOT_TIMEOUT = 60.0
 
 
-def _release() -> str:
+def release() -> str:
+    """The code name of the machines' Debian release: `AFLOAT_LAB_RELEASE`, or else the host's."""
+    if chosen := os.environ.get("AFLOAT_LAB_RELEASE"):
+        return chosen
     found = re.search(r"^VERSION_CODENAME=(\w+)", Path("/etc/os-release").read_text(), re.MULTILINE)
     if not found:
-        raise RuntimeError("machines have the Debian release of their host, and /etc/os-release names none")
+        raise RuntimeError("/etc/os-release names no Debian release for the machines: set AFLOAT_LAB_RELEASE")
     return found.group(1)
 
 
@@ -64,7 +67,7 @@ def _run(*command: str) -> None:
 def _layer(kind: str, recipe: Sequence[str], fill: Callable[[Path], None]) -> Path:
     """The folder below CACHE that `fill` makes of this recipe. It has its name only once it is complete; whoever else wants
     it waits."""
-    digest = hashlib.sha256(repr((RECIPE, _release(), recipe)).encode()).hexdigest()
+    digest = hashlib.sha256(repr((RECIPE, release(), recipe)).encode()).hexdigest()
     folder = CACHE / f"{kind}-{digest[:12]}"
     CACHE.mkdir(parents=True, exist_ok=True)
     with open(f"{folder}.lock", "w", encoding="utf-8") as lock:
@@ -103,7 +106,7 @@ rm -r $root/usr/sbin/policy-rc.d $root/var/lib/apt/lists
 def _install_base(folder: Path) -> None:
     # Its mounts below the folder end with it, also when it is killed.
     _run("unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", "--dpkgopt=force-unsafe-io",
-         f"--include={','.join(BASE)}", _release(), str(folder), _archive())
+         f"--include={','.join(BASE)}", release(), str(folder), _archive())
     (folder / "etc/hostname").unlink(missing_ok=True)
     (folder / "var/log/journal").mkdir(exist_ok=True)  # logs outlast a reboot
 
