@@ -7,6 +7,7 @@ The nodes' daemons load the output of `afloat bgp setup` unchanged.
 import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -154,7 +155,6 @@ class Daemon:
     """A host's routing daemon, with its files in the host's directory."""
 
     socket_name = ""
-    setup_options: tuple[str, ...] = ()
 
     def __init__(self, host: RoutedHost) -> None:
         self.host = host
@@ -163,6 +163,10 @@ class Daemon:
         self.file = self.directory / "daemon.conf"
         self.socket = self.directory / self.socket_name
         self.processes: list[subprocess.Popen[bytes]] = []
+
+    def setup_options(self) -> list[str]:
+        """The options of `afloat bgp setup`."""
+        return []
 
     def configuration(self, setup: str, exports: bool = True) -> str:
         """A node's file, around the output of `afloat bgp setup`."""
@@ -214,9 +218,14 @@ class Bird(Daemon):
 
 class FRR(Daemon):
     socket_name = "bgpd.vty"
-    setup_options = ("--as", str(NODE_AS))
     # FRR has fixed paths below these directories. The mounts belong to the mount namespace of `ip netns exec`.
     PRIVATE = 'mount -t tmpfs none /run && mount -t tmpfs none /var/tmp && install -d -o frr /run/frr && exec "$@"'
+
+    def setup_options(self) -> list[str]:
+        return ["--as", str(NODE_AS), "--frr-version", re.findall(r"\(version (\d+)", self.vtysh("--help"))[0]]
+
+    def vtysh(self, *arguments: str) -> str:
+        return str(self.host.run("vtysh", "--vty_socket", str(self.directory), "--config_dir", str(self.directory), *arguments).stdout)
 
     def configuration(self, setup: str, exports: bool = True) -> str:
         """Without `exports` the sessions have no outbound policy, so FRR sends nothing (RFC 8212)."""
@@ -240,7 +249,7 @@ class FRR(Daemon):
             self._spawn(self.directory / f"{name}.vty", "sh", "-c", self.PRIVATE, "sh", f"/usr/lib/frr/{name}", "--vty_port", "0",
                         "--config_file", "/dev/null", "--vty_socket", str(self.directory), "--socket", str(self.directory / "zserv"),
                         "--log", "stdout")
-        self.host.run("vtysh", "--vty_socket", str(self.directory), "--config_dir", str(self.directory), "--inputfile", str(self.file))
+        self.vtysh("--inputfile", str(self.file))
 
 
 DAEMONS: dict[str, type[Daemon]] = {"bird": Bird, "frr": FRR}
@@ -263,7 +272,7 @@ class RoutedCluster(Cluster):
 
     def start_daemon(self, agent: Agent, exports: bool = True) -> None:
         daemon = self.daemons[agent.name]
-        setup = agent.afloat("bgp", "setup", "--config", agent.configuration, *daemon.setup_options)
+        setup = agent.afloat("bgp", "setup", "--config", agent.configuration, *daemon.setup_options())
         if setup.returncode:
             raise RuntimeError(f"afloat bgp setup failed: {setup.stdout}{setup.stderr}")
         daemon.kill()
