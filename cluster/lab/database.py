@@ -10,13 +10,15 @@ from pathlib import Path
 from typing import Any
 
 from .agent import wait_until
-from .machines import Machine
+from .machines import Machine, release
 from .volumes import Volume
 
 VIP = "192.0.2.100"
 NETWORK = "192.0.2.0/24"
 DATA = "/var/lib/postgresql"
-PACKAGES = ("postgresql-15", "sudo")
+# The major version of PostgreSQL in the machines' Debian release.
+VERSION = "17" if release() == "trixie" else "15"
+PACKAGES = (f"postgresql-{VERSION}", "sudo")
 JUDGE_MAY_CONNECT = f"host postgres judge {NETWORK} trust"
 # Every row says which server wrote it, in which of its reigns.
 TABLE = r"""
@@ -44,7 +46,7 @@ class System(ABC):
     notices_within: float
     packages: tuple[str, ...] = ()
     # Not a link: the lab would follow one into its own file system.
-    wal_directory = f"{DATA}/15/main/pg_wal"
+    wal_directory = f"{DATA}/{VERSION}/main/pg_wal"
 
     def __init__(self, lan: Any) -> None:
         self.lan = lan

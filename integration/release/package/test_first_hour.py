@@ -61,7 +61,7 @@ def test_the_tutorial_works_as_written(machines):
 
 def test_the_third_join_starts_the_database(stage, package):
     def boot(host):
-        machine = Machine(host, [*dependencies(package), "postgresql-15"]).boot()
+        machine = Machine(host, [*dependencies(package), "postgresql"]).boot()
         machine.path("/root/afloat.deb").write_bytes(package.read_bytes())
         machine.run("apt-get", "install", "-y", "/root/afloat.deb")
         return machine

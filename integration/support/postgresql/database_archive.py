@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 from lab import Machine
-from lab.database import DATA
+from lab.database import DATA, VERSION
 
 REPOSITORY = "/var/lib/pgbackrest"
 # Small segments fill within seconds, so faults hit the archiver at work, and a forced switch is cheap.
@@ -23,7 +23,7 @@ compress-type=lz4
 start-fast=y
 link-all=y
 [db]
-pg1-path={DATA}/15/main
+pg1-path={DATA}/{VERSION}/main
 """
 
 
@@ -54,7 +54,7 @@ class Archive:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self._wal = directory / "archive/db/15-1"
+        self._wal = directory / f"archive/db/{VERSION}-1"
         directory.mkdir()
 
     def attach(self, machine: Machine) -> None:

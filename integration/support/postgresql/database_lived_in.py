@@ -13,14 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from lab import Machine, Volume, wait_until
-from lab.database import DATA, JUDGE_MAY_CONNECT, NETWORK, TABLE, VIP, at_once
+from lab.database import DATA, JUDGE_MAY_CONNECT, NETWORK, TABLE, VERSION, VIP, at_once
 from support.postgresql import database_archive
 from support.postgresql.database_afloat import Afloat, package
 from support.postgresql.database_archive import REPOSITORY, SEGMENT_MEGABYTES, Archive, pgbackrest
 
 MEMBERS = 3
-ETC = "/etc/postgresql/15/main"
-UNIT = "postgresql@15-main"
+ETC = f"/etc/postgresql/{VERSION}/main"
+UNIT = f"postgresql@{VERSION}-main"
 FILE = "/etc/afloat/afloat.yaml"
 WAL = "/srv/wal/main"
 TABLESPACE = "/srv/space/main"
@@ -110,11 +110,11 @@ class LivedIn(Afloat):
         if not machine.path("/usr/bin/afloat").exists():
             machine.path("/root/afloat.deb").write_bytes(package().read_bytes())
             machine.run("dpkg", "--install", "/root/afloat.deb", timeout=300)
-        machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
+        machine.run("pg_dropcluster", "--stop", VERSION, "main", check=False)
         machine.run("rm", "-rf", ETC, WAL, TABLESPACE)
         machine.run("install", "-d", "-o", "postgres", "-g", "postgres", DATA, REPOSITORY, "/srv/wal", "/srv/space")
         machine.run("install", "-d", "-o", "postgres", "-g", "postgres", "-m", "700", WAL, TABLESPACE)
-        machine.run("pg_createcluster", "15", "main", "--", "--no-sync", f"--waldir={WAL}", f"--wal-segsize={SEGMENT_MEGABYTES}",
+        machine.run("pg_createcluster", VERSION, "main", "--", "--no-sync", f"--waldir={WAL}", f"--wal-segsize={SEGMENT_MEGABYTES}",
                     timeout=300)
         machine.run("sync", "--file-system", DATA, WAL)
         machine.run("tee", "--append", f"{ETC}/postgresql.conf", stdin=SETTINGS)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from lab import Machine, invariant, wait_until
-from lab.database import DATA
+from lab.database import DATA, VERSION
 from support.postgresql.database_lived_in import CONSUMER, CREATE_SLOT, PREPARE, SLOT, WAL, LivedIn
 
 PROGRAM = Path(__file__).with_name("database_consumer.py")
@@ -86,7 +86,7 @@ class Upkeep:
     def check_links(self) -> None:
         """Only while no replica is being made anew."""
         for machine in self.system.machines:
-            link = machine.path(f"{DATA}/15/main/pg_wal")
+            link = machine.path(f"{DATA}/{VERSION}/main/pg_wal")
             assert link.is_symlink() and str(link.readlink()) == WAL, f"pg_wal of {machine.name} is no longer a link to {WAL}"
 
     def _commit_prepared(self, leader: Machine) -> None:
@@ -129,7 +129,7 @@ class Upkeep:
         # Afloat can report the loss of a slot only after its next check has seen the slot.
         wait_until(lambda: all(self._knows_slot(one, leader) for one in system.machines), 20, "the new slot in `services`", every=0.3)
         # A leader that is restored forgets the slot, so the replicas' next probe has to see it too.
-        facts = [replica.path(f"{DATA}/afloat/15-main/leader") for replica in system.others(leader)]
+        facts = [replica.path(f"{DATA}/afloat/{VERSION}-main/leader") for replica in system.others(leader)]
         wait_until(lambda: all(file.exists() and SLOT in file.read_text() for file in facts), 20, "the new slot on the replicas", every=0.2)
         self._before_slot = set(self.rows(leader))
 
