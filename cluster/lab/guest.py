@@ -18,10 +18,12 @@ from pathlib import Path
 
 from . import machines
 from .kernels import kernel
+from .measure import TOOLS, tool
 from .package import ROOT, build_package, dependencies
 
 SUITE = "bookworm"
-PACKAGES = ("python3", "python3-aiosmtpd", "python3-cryptography", "nftables", "kmod", "nginx")
+PACKAGES = ("python3", "python3-aiosmtpd", "python3-cryptography", "nftables", "kmod", "nginx", "python3-pytest", "bird2",
+            "ipvsadm", "iputils-ping")
 DISK_SIZE = "1G"
 # QEMU is killed after this many seconds of the host's time.
 TIME_LIMIT = 1800
@@ -95,6 +97,13 @@ def _copy_programs(package: Path, target: Path) -> None:
             program.rename(target / program.name)
 
 
+def _copy_tools(target: Path) -> None:
+    """The guest has no compiler."""
+    target.mkdir()
+    for source in Path(TOOLS).glob("*.c"):
+        shutil.copy(tool(source.stem), target)
+
+
 def run(command: Sequence[str], suite: str = SUITE, directories: Sequence[Path] = (), time_limit: float = TIME_LIMIT) -> int:
     """Returns the command's exit status. Its standard error appears at once, and its standard output at its end."""
     package = build_package()
@@ -103,9 +112,11 @@ def run(command: Sequence[str], suite: str = SUITE, directories: Sequence[Path] 
         shutil.copytree(kernel(suite) / "lib", root / "lib")
         for directory in (ROOT / "cluster", ROOT / "integration", *directories):
             shutil.copytree(directory, root / "project" / directory.resolve().name)
+        shutil.copy(ROOT / "pytest.ini", root / "project")
         # The host compiles many times faster than the guest.
         compileall.compile_dir(root / "project", stripdir=str(root), prependdir="/", quiet=2)
         _copy_programs(package, root / "project/.build/release")
+        _copy_tools(root / "project/.build/lab")
         shutil.copy("/bin/busybox", root)
         (root / "project/job").write_text(JOB.format(command=shlex.join(command)))
         (root / "init").write_text(INIT)
