@@ -45,6 +45,7 @@ mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t cgroup2 none /sys/fs
 mkdir -p /dev/pts /dev/shm; mount -t devpts none /dev/pts; ln -s /proc/self/fd /dev/fd
 for directory in /run /tmp /dev/shm; do mount -t tmpfs none $directory; done
 echo nameserver 127.0.0.1 > /etc/resolv.conf; echo 127.0.0.1 localhost > /etc/hosts
+modprobe tun # Without udev, nothing else creates /dev/net/tun.
 stty -onlcr; ip link set lo up; cd /project
 {command} < /dev/null > /tmp/output
 echo $? > /dev/ttyS2; cat /tmp/output > /dev/ttyS1

@@ -38,7 +38,7 @@ FIREWALL = f"""table inet lab {{
     udp dport @blocked drop
     iif lo accept
     ct state vmap {{ established: accept, related: accept, invalid: drop }}
-    iifname eth0 meta l4proto {{ icmp, igmp, ipv6-icmp }} accept
+    iifname eth0 meta l4proto {{ icmp, igmp, icmpv6 }} accept
     iifname eth0 meta l4proto {{ tcp, udp }} th dport {{ {DIRECT}, {PROXIED}, {SESSIONLESS}, 7076, {TUNNEL_PORT} }} accept
   }}
   chain forward {{ type filter hook forward priority 0; policy drop; }}

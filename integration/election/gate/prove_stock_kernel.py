@@ -28,7 +28,8 @@ def main() -> int:
     assert any(kernel(suite).glob(f"lib/modules/{arguments.version}.*")), f"Debian {suite} does not have Linux {arguments.version}"
     tests = [f"integration/{TESTS[name]}" for name in arguments.only]
     # Only the guest's standard error appears at once.
-    return guest.run(["sh", "-c", 'python3 -m pytest -v --color=no --tb=short --durations=0 "$@" >&2', "sh", *tests], suite)
+    command = ["sh", "-c", 'python3 -m pytest -v --color=no --tb=short --durations=0 "$@" >&2', "sh", *tests]
+    return guest.run(command, suite, time_limit=2 * guest.TIME_LIMIT)
 
 
 if __name__ == "__main__":
