@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from lab import Machine
-from lab.database import JUDGE_MAY_CONNECT, VERSION, VIP, System, at_once
+from lab.database import JUDGE_MAY_CONNECT, VIP, System, at_once
 from lab.package import build_package, dependencies
 
 CONFIGURATION = """
@@ -71,9 +71,9 @@ class Afloat(System):
         (machine.path("/root") / "afloat.deb").write_bytes(package().read_bytes())
         machine.run("apt-get", "install", "-y", "/root/afloat.deb", timeout=300)
         # The disk for the data is new.
-        machine.run("pg_dropcluster", "--stop", VERSION, "main", check=False)
-        machine.run("pg_createcluster", VERSION, "main", timeout=300)
-        with open(machine.path(f"/etc/postgresql/{VERSION}/main/pg_hba.conf"), "a", encoding="utf-8") as rules:
+        machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
+        machine.run("pg_createcluster", "15", "main", timeout=300)
+        with open(machine.path("/etc/postgresql/15/main/pg_hba.conf"), "a", encoding="utf-8") as rules:
             rules.write(f"{JUDGE_MAY_CONNECT}\n")
 
     def ready(self, leader: Machine) -> bool:

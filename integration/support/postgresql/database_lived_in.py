@@ -136,7 +136,8 @@ class LivedIn(Afloat):
         wait_until(lambda: self.sql(machine, "select pg_is_in_recovery()", check=False) == "f", 180, "the end of the restore", every=0.2)
 
     def _service(self) -> str:
-        service = {"kind": "postgresql", "vip": "db", **({"postgresql": {"settings": self.settings}} if self.settings else {})}
+        options = {"cluster": f"{VERSION}/main", **({"settings": self.settings} if self.settings else {})}
+        service = {"kind": "postgresql", "vip": "db", "ports": [5432], "postgresql": options}
         return SERVICE.format(vip=VIP, service=json.dumps(service))
 
     def apply(self, machine: Machine, has_service: bool = True) -> None:
