@@ -25,7 +25,7 @@ struct DebianCluster {
     guard settings.read("\(configuration)/postgresql.conf") else {
       throw .notHere(
         "there is no PostgreSQL cluster \(terms.version)/\(terms.cluster) on this node: "
-          + "run pg_createcluster \(terms.version) \(terms.cluster)"
+          + "run pg_createcluster \(terms.version) \(terms.cluster), or set postgresql.cluster (see pg_lsclusters)"
       )
     }
     let named = settings["data_directory"] ?? "/var/lib/postgresql/\(terms.version)/\(terms.cluster)"
