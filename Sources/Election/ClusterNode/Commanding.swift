@@ -46,9 +46,12 @@ extension NodeCore {
       vips[vip.value].announcements.startBurst(now: now)
       step(vip, now: now, effects: &effects)
     case .answeredElsewhere(let vip):
+      if lacksAddress { yieldIfCutOff(vip, cause: .becameIneligible(selfIndex), now: now, effects: &effects) }
       if keepsWithoutCarrier(vip.value) { drop(vip, cause: .noCarrier, now: now, effects: &effects) }
       noteAnswer(for: vip, now: now)
-    case .disputed(let vip, let member): yieldIfCutOff(vip, to: member, now: now, effects: &effects)
+    case .disputed(let vip, let member):
+      guard member != selfIndex, members[member].isConfigured else { break }
+      yieldIfCutOff(vip, cause: .yieldedUnheard(member), now: now, effects: &effects)
     case .lacksAddress(let lacks): lacksAddress = lacks
     case .intentsDigest(let digest): intentsDigest = digest
     case .service(let order): handle(order, now: now, effects: &effects)

@@ -48,10 +48,10 @@ extension NodeCore {
     noteStep(slot)
   }
 
-  mutating func yieldIfCutOff(_ vip: VIPIndex, to member: MemberIndex, now: Instant, effects: inout EffectBuffer) {
-    guard isCutOff, member != selfIndex, members[member].isConfigured, vips[vip.value].phase == .holding else { return }
+  mutating func yieldIfCutOff(_ vip: VIPIndex, cause: TransitionCause, now: Instant, effects: inout EffectBuffer) {
+    guard isCutOff, vips[vip.value].phase == .holding else { return }
     (isEchoed, listeningSince) = (false, now)
-    drop(vip, cause: .yieldedUnheard(member), now: now, effects: &effects)
+    drop(vip, cause: cause, now: now, effects: &effects)
     noteAnswer(for: vip, now: now)
   }
 

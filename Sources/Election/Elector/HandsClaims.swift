@@ -46,7 +46,7 @@ extension Hands {
         continue
       }
       // The response to an IPv6 probe goes to all nodes, and draws the clients to the other machine.
-      let mayYield = isCutOff && claims[slot].member != nil
+      let mayYield = isCutOff && (claims[slot].member != nil || lacksAddresses)
       for address in addresses where mayYield || address.prefix.address.family == .v4 {
         probe(address.prefix.address, through: interfaces.links.first { $0.index == address.interface })
       }
@@ -128,7 +128,8 @@ extension Hands {
     }
     guard let slot else { return noteHolder(claim, interface: interface, now: now) }
     guard let since = acquiringSince[slot], now >= since + ForeignClaims.grace else { return }
-    guard hasCarrier else {
+    // A node without its address has an empty neighbour cache, and cannot tell whether the claimant is a member.
+    guard hasCarrier, !(isCutOff && lacksAddresses) else {
       if search.noteAnswer(slot: slot, now: now) != .tooSoon { tellNode(.command(.answeredElsewhere(VIPIndex(slot)))) }
       return
     }

@@ -42,13 +42,14 @@ extension Hands {
   }
 
   func noteOwnAddresses() {
-    func lacksAll() -> Bool { shared.paths.allSatisfy { $0.lacksAddress.load(ordering: .relaxed) } }
-    let before: Bool = lacksAll()
+    let before: Bool = lacksAddresses
     for (path, own) in zip(shared.paths, plan.addresses) {
       path.lacksAddress.store(!otherAddresses.contains { $0.prefix.address == own }, ordering: .relaxed)
     }
-    if lacksAll() != before { tellNode(.command(.lacksAddress(!before))) }
+    if lacksAddresses != before { tellNode(.command(.lacksAddress(!before))) }
   }
+
+  var lacksAddresses: Bool { shared.paths.allSatisfy { $0.lacksAddress.load(ordering: .relaxed) } }
 
   /// One event for each interface, however many members are concerned.
   func tell(_ news: PathNews, at: Instant) {
