@@ -302,6 +302,8 @@ int main(int argc, char **argv) {
     struct epoll_event events[256];
     struct timespec wait = {0, soonest > time ? soonest - time : 0};
     int count = epoll_pwait2(epoll, events, 256, &wait, NULL);
+    // Linux 5.10 lacks that call.
+    if (count < 0 && errno == ENOSYS) count = epoll_wait(epoll, events, 256, (wait.tv_nsec + 999999) / 1000000);
     for (int i = 0; i < count; i++) {
       struct client *c = events[i].data.ptr;
       if (c->fd < 0) continue;
