@@ -17,10 +17,10 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
 }
 
 extension DrainAdmission {
-fileprivate func refusal(of node: NodeName) -> Refusal? {
-do { _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(risks(of: node)) } catch { return error }
-return nil
-}
+  fileprivate func refusal(of node: NodeName) -> Refusal? {
+    do { _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(risks(of: node)) } catch { return error }
+    return nil
+  }
 }
 
 @Suite struct `A request to drain` {

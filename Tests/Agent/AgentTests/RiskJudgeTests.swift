@@ -5,12 +5,14 @@ import AgentKit
 import Testing
 
 @Suite struct `The preflight` {
-  @Test(arguments: PlannedCommand.allCases) func `warns of every risk that an override accepts`(command: PlannedCommand) throws {
+  @Test(arguments: PlannedCommand.allCases) func `warns of every risk that an override accepts`(command: PlannedCommand)
+    throws
+  {
     for kind in RiskKind.allCases {
       guard case .override(let options) = kind.verdict(for: command) else { continue }
       var judge = RiskJudge(command)
       let refusal = #expect(throws: Refusal.self) { try judge.judge([Risk(kind, "harm")]) }
-#expect(refusal?.body.override == options)
+      #expect(refusal?.body.override == options)
       (judge.isForced, judge.acceptsLoss) = (true, true)
       #expect(try judge.judge([Risk(kind, "harm")]) == ["harm"])
     }
@@ -21,7 +23,9 @@ import Testing
   }
 
   @Test func `offers no override beside a risk that has none`() {
-    let refusal = #expect(throws: Refusal.self) { try RiskJudge(.move).judge([Risk(.siteWorse, "one"), Risk(.successorCutOff, "two")]) }
+    let refusal = #expect(throws: Refusal.self) {
+      try RiskJudge(.move).judge([Risk(.siteWorse, "one"), Risk(.successorCutOff, "two")])
+    }
     #expect(refusal?.cause == "two" && refusal?.body.override == nil)
   }
 }

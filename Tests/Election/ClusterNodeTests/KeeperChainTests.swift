@@ -9,7 +9,8 @@ import Testing
 private let web = VIPIndex(0)
 
 @Suite struct `A planned handover` {
-  @Test(arguments: 1...40 as ClosedRange<UInt64>) func `leaves a chain through all keepers, from the latest to the earliest`(seed: UInt64) {
+  @Test(arguments: 1...40 as ClosedRange<UInt64>)
+  func `leaves a chain through all keepers, from the latest to the earliest`(seed: UInt64) {
     var random = SeededRandom(seed: seed)
     var bench = Bench(count: 5, gated: true, keepsConnections: true)
     bench.run(.milliseconds(300))

@@ -57,7 +57,8 @@ def test_downloads_survive_ten_moves_and_restarts(stage, seed):
             steps.append(f"restart {agent.name}")
             assert agent.stop() == 0
             agent.start()
-            wait_until(lambda: all(len((one.query("vips") or [{}])[0].get("eligible", [])) == 3 for one in cluster.agents), 20, "its return")
+            wait_until(lambda: all(len((one.query("vips") or [{}])[0].get("eligible", [])) == 3 for one in cluster.agents),
+                       20, "its return")
         else:
             steps.append(chance.choice([one.name for one in cluster.agents if one is not holder]))
             move(cluster, steps[-1])

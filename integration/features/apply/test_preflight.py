@@ -45,7 +45,8 @@ def test_the_transport_changes_by_apply_and_a_second_rollback_warns(members):
         assert traffic.stop()["failed"] == 0
     assert "itself rolled back" not in succeeded(first) + first.stderr and "itself rolled back" in succeeded(second) + second.stderr
     cluster.wait_until_calm()
-    moved = cluster.apply(cluster.text.replace("pool: app}", "routes: [{match: {path: /a}, redirect: {to: /b}}, {pool: app}]}"), "--watch", "0")
+    routes = "routes: [{match: {path: /a}, redirect: {to: /b}}, {pool: app}]}"
+    moved = cluster.apply(cluster.text.replace("pool: app}", routes), "--watch", "0")
     assert "will remember the permanent redirect" in succeeded(moved) + moved.stderr
     assert "max-age=3600" in cluster.lan.client.run("curl", "-sI", f"http://{cluster.cluster.vip}/a").stdout
 

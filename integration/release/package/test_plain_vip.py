@@ -89,7 +89,7 @@ def test_tls_servers_on_other_machines_get_a_vip(machines):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("manager", "start"), [("firewalld", "systemctl restart firewalld"), ("ufw", "ufw --force enable")])
+@pytest.mark.parametrize("manager, start", [("firewalld", "systemctl restart firewalld"), ("ufw", "ufw --force enable")])
 def test_the_printed_command_opens_the_firewall(machines, manager, start):
     nodes = machines(2, packages=[manager, "nftables"])
 
