@@ -5,7 +5,7 @@ internal import Glibc
 package import Primitives
 
 extension Host {
-  /// Nil without a route. The result is `target` itself if this host would deliver the packets locally.
+  /// Nil without a route.
   package static func source(toward target: IPAddress) -> IPAddress? {
     let raw: Int32 = socket(
       target.family == .v4 ? AF_INET : AF_INET6, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)

@@ -14,6 +14,14 @@ extension NetlinkConnection {
     return Array(list.prefix(max(0, Int(count))))
   }
 
+  /// False without a route, and if this host would deliver the packets to itself.
+  package borrowing func leavesHost(towards address: IPAddress) -> Bool {
+    let loopback: UInt32 = 1
+    var hop: afloat_next_hop = afloat_next_hop()
+    return afloat_netlink_next_hop(connection, address.bytes, nil, Int32(address.bytes.count), &hop) == 0
+      && hop.interface != loopback
+  }
+
   /// Safe to repeat. Routes through other interfaces stay as they are. The default table is the main one.
   package borrowing func setRoute(
     to address: IPAddress, through interface: UInt32, table: UInt32? = nil, exists: Bool

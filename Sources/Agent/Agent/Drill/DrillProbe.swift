@@ -49,8 +49,10 @@ struct DrillProbe: ClusterReading {
     }
     let binds: [Endpoint] = (bindsOfVIPs ?? []) + freshReports.values.flatMap { $0.network?.servedPorts ?? [] }
     let others: [UInt16] = plan.services.filter { $0.vip == name }.flatMap(\.ports) + furtherPorts
-    let targets: [Endpoint] = vip.addresses.map(\.address).filter { Host.source(toward: $0) ?? $0 != $0 }.flatMap {
-      address in
+    let remote: [IPAddress] = vip.addresses.map(\.address).filter {
+      (try? NetlinkConnection().leavesHost(towards: $0)) == true
+    }
+    let targets: [Endpoint] = remote.flatMap { address in
       Set(binds.filter { $0.address.receives(at: address) }.map(\.port) + others).sorted().map {
         Endpoint(address: address, port: $0)
       }
