@@ -104,6 +104,7 @@ def test_a_restore_that_pauses_at_its_target_is_not_chosen_before_its_end(stage)
     assert "paused until" in system.status(leader)
 
 
+@pytest.mark.slow
 def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
     system = Operated(stage)
     first = system.ready_for_work()

@@ -1,5 +1,7 @@
 """Writes that were made without Afloat survive, until an operator gives them up. Ordinary failovers ask for nothing."""
 
+import pytest
+
 from lab.database import at_once
 from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
@@ -31,6 +33,7 @@ def remove_and_add_again(system, leader):
     assert system.wait_until_ok() is leader
 
 
+@pytest.mark.slow
 def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     system = Operated(stage)
     leader = system.ready_for_work()

@@ -58,6 +58,7 @@ def mail_server(machine):
     return state(machine, "exim4"), machine.run("pgrep", "--oldest", "exim4").stdout
 
 
+@pytest.mark.slow
 def test_a_new_server_stays_off_and_an_earlier_one_stays_on(host):
     host.path(POLICY).write_text(OWN_POLICY)
     host.path(POLICY).chmod(0o755)
