@@ -110,13 +110,13 @@ def servers_of(flows: list[Flow]) -> set[str]:
 class Steered:
     """The VIP `web` in both families. `network` is "bridged", "bird" or "frr". `direct` names the hosts in the direct pools.
 
-    `reload` applies changes to `serve`, `direct` and `keys`.
+    `reload` applies changes to `serve`, `direct` and `keys`. `parts` are further arguments of `Cluster`.
     """
 
     lan: Any
 
     def __init__(self, network: str = "bridged", *, members: int = 4, servers: int = 1, serve: str = "all", direct: Iterable[str] = (),
-                 heartbeat: str = "100ms", ipv6_heartbeats: bool = False) -> None:
+                 heartbeat: str | None = "100ms", ipv6_heartbeats: bool = False, parts: dict[str, Any] | None = None) -> None:
         self.is_routed, self.serve, self.direct, self.keys = network != "bridged", serve, list(direct), "file:cluster.key"
         self._members_serve_udp = not ipv6_heartbeats
         self.direct_pools = [f"{kind}{family}" for kind in ("tcp", "udp", "sessionless") for family in (4, 6)]
@@ -124,7 +124,7 @@ class Steered:
         self.lan = routed.RoutedNetwork(members, servers) if self.is_routed else Lan(members, servers, clients=2, ipv6=True)
         self.client: Host = self.lan.client
         self.router: Host = self.lan.router if self.is_routed else self.lan.clients[1]
-        parts: dict[str, Any] = {"heartbeat": heartbeat}
+        parts = {"heartbeat": heartbeat, **(parts or {})}
         if ipv6_heartbeats:
             parts |= {"member": lambda node: f'"{node.address6}"', "cluster": {"transport": "unicast"}}
         self.cluster: Any = routed.RoutedCluster(self.lan, network, **parts) if self.is_routed else Cluster(self.lan, **parts)

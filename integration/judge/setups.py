@@ -23,6 +23,15 @@ class Two(Three):
     size = 2
 
 
+class Fast(Scene):
+    """The profile that `init` writes in virtual machines."""
+
+    traits = Trait.BALANCER
+
+    def parts(self) -> dict[str, Any]:
+        return super().parts() | {"heartbeat": None, "cluster": {"profile": "vm-fast"}}
+
+
 class Unicast(Scene):
     traits = Trait.BALANCER | Trait.UNICAST
 
@@ -254,5 +263,6 @@ class Older(Mixed):
 SETUPS: dict[str, type[Scene]] = {
     "two": Two, "three": Three, "unicast": Unicast, "quorum": Quorum, "twonet": TwoNetworks, "dual": DualStack, "plain": Plain,
     "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "members": DirectMembers, "outside": DirectNameServers,
-    "service": Service, "cloud": Cloud, "mixed": Mixed, "older": Older, "peer": Peer, "bond": links.Bond, "vlan": links.VLAN,
+    "fast": Fast, "service": Service, "cloud": Cloud, "mixed": Mixed, "older": Older, "peer": Peer,
+    "bond": links.Bond, "vlan": links.VLAN,
 }

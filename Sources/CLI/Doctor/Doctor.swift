@@ -312,7 +312,10 @@ package struct Doctor: Sendable {
     findings += BondLook.judge(
       silence: silence, detection: cluster.heartbeat * Int64(deadAfter),
       shortestLease: (cluster.vips.compactMap(\.lease) + (cluster.services ?? []).map(\.lease)).min())
-    findings.append(Stalls.judge(stalls, (cluster.heartbeat, deadAfter)))
+    let survivesPauses: Bool = cluster.vips.allSatisfy { $0.usesARP || $0.lease != nil }
+    findings.append(
+      Stalls.judge(
+        stalls, (cluster.heartbeat, deadAfter), pauseTolerance: survivesPauses ? cluster.pauseTolerance : nil))
     let links = agent?.members.first { $0.isSelf }?.links ?? []
     for index in heard.members.indices {
       if let member = agent?.members.first(where: { $0.name == heard.members[index].name }) {

@@ -67,7 +67,9 @@ package enum Stalls {
   }
 
   /// - Parameter timing: of the configured cluster; nil for a lone balancer.
-  package static func judge(_ figures: [StallFigure], _ timing: (heartbeat: TimeSpan, deadAfter: Int)?) -> Finding {
+  package static func judge(
+    _ figures: [StallFigure], _ timing: (heartbeat: TimeSpan, deadAfter: Int)?, pauseTolerance: TimeSpan? = nil
+  ) -> Finding {
     func span(_ milliseconds: Double) -> TimeSpan { .nanoseconds(Int64(milliseconds * 1_000_000)) }
     guard let worst = figures.max(by: { $0.worstMilliseconds < $1.worstMilliseconds }), worst.wakeUpCount > 0 else {
       return Finding(.scheduling, .note, "this host's scheduling latency could not be measured")
@@ -94,7 +96,7 @@ package enum Stalls {
         "\(measured): longer than the failure detection time (\(against)); this node would lose its VIPs",
         remedy)
     }
-    if most >= timing.heartbeat {
+    if most >= max(timing.heartbeat, pauseTolerance ?? .zero) {
       let consequence =
         most >= detection
         ? "the worst delay is longer than the failure detection time"

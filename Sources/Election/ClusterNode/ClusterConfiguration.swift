@@ -37,13 +37,16 @@ package struct ClusterConfiguration: Sendable {
     package var service: UInt64
     /// Its holder responds to ARP or neighbour discovery on a link without heartbeats.
     package var hasOwnLink: Bool
+    /// With `keepsConnections`: a member keeps its connections through a silence of this length.
+    package var pauseTolerance: TimeSpan
 
     package init(
       name: String, prefer: [NodeName]? = nil, failback: FailbackRule = .never, isConditional: Bool = false,
       announce: TimeSpan = .seconds(60), isGated: Bool = false,
       keepsConnections: Bool = false, lease: TimeSpan? = nil, addresses: UInt32 = 0, service: UInt64 = 0,
-      hasOwnLink: Bool = false
+      hasOwnLink: Bool = false, pauseTolerance: TimeSpan = .zero
     ) {
+      self.pauseTolerance = pauseTolerance
       self.hasOwnLink = hasOwnLink
       self.service = service
       self.addresses = addresses

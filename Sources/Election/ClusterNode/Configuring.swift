@@ -136,6 +136,8 @@ extension NodeCore {
       vips[slot].hasOwnLink = vip.hasOwnLink
       // The next holder of a lease takes nothing over from the last one.
       vips[slot].keepsConnections = vip.isGated && vip.keepsConnections && vip.lease == nil
+      vips[slot].alarm.tolerance = vips[slot].keepsConnections ? vip.pauseTolerance : .zero
+      if vips[slot].alarm.tolerance == .zero { vips[slot].alarm.displaced = nil }
       configureLease(slot, vip.lease, before: before, now: now)
       vips[slot].addresses = vip.addresses
       // A new address may come from another VIP's holder, and the gate may drop its first announcement.

@@ -22,8 +22,12 @@ package struct NodeEvent: Hashable, Sendable {
   package var cause: TransitionCause
   /// For a gain after a death: silence of the holder up to the decision. See the kinds for others; else zero.
   package var elapsed: TimeSpan
+  /// Of a gain or loss that may be a false alarm.
+  package var revertsWithin: TimeSpan?
 
-  package init(_ kind: Kind, cause: TransitionCause = .none, elapsed: TimeSpan = .zero) {
+  package init(_ kind: Kind, cause: TransitionCause = .none, elapsed: TimeSpan = .zero, revertsWithin: TimeSpan? = nil)
+  {
+    self.revertsWithin = revertsWithin
     self.kind = kind
     self.cause = cause
     self.elapsed = elapsed
@@ -58,7 +62,7 @@ package enum Effect: Hashable, Sendable {
   /// Add the VIP's addresses, then report `addressResult`. Announcements follow as effects of their own.
   case acquire(VIPIndex, cause: TransitionCause)
   /// Shut the kernel gate if there is one, before the next effect; remove the VIP's addresses, then report
-  /// `addressRemoved`. Also for a VIP that was never quite added.
+  /// `addressRemoved`. Also for a VIP that was never quite added, or whose kept connections must end.
   case release(VIPIndex, cause: TransitionCause)
   /// Send one gratuitous ARP request and reply for each address of the VIP, now.
   case announce(VIPIndex)
@@ -70,6 +74,8 @@ package enum Effect: Hashable, Sendable {
   case keepConnections(VIPIndex, gently: Bool)
   /// Before an `acquire`: what belongs to connections that nobody here knows is the member's, for as long.
   case passUnknown(VIPIndex, to: MemberIndex)
+  /// Like `passUnknown`, for a VIP that this node holds already.
+  case resumeForwarding(VIPIndex, to: MemberIndex)
   /// After a `passUnknown`, also behind the shut gate: those segments go to another member now, or to none.
   case redirectUnknown(VIPIndex, to: MemberIndex?)
   /// The handover that started will not happen as planned: have the balancer resume.
@@ -86,8 +92,8 @@ package enum Effect: Hashable, Sendable {
 
 /// Effects of one call, in order. Storage is reserved once; a call never makes more than `limit`.
 package struct EffectBuffer: Sendable {
-  /// 256 VIPs with up to 9 effects each, 64 members with 2, services with 4, the datagrams, and some.
-  package static let limit = 256 * 9 + 64 * 2 + ServiceLimits.services * 4 + 2 * Telling.maximumDatagrams + 16
+  /// 256 VIPs with up to 12 effects each, 64 members with 2, services with 4, the datagrams, and some.
+  package static let limit = 256 * 12 + 64 * 2 + ServiceLimits.services * 4 + 2 * Telling.maximumDatagrams + 16
 
   package private(set) var effects: [Effect] = []
   /// Announcements among them.

@@ -17,7 +17,7 @@ struct KeeperChain: Sendable {
 
 extension NodeCore {
   /// Comes before the effect `acquire`.
-  mutating func headChain(_ vip: VIPIndex, cause: TransitionCause, effects: inout EffectBuffer) {
+  mutating func headChain(_ vip: VIPIndex, cause: TransitionCause, now: Instant, effects: inout EffectBuffer) {
     let slot: Int = vip.value
     if let member: MemberIndex = vips[slot].chain.predecessor, !cause.isPlanned(by: member),
       cause != .becameIneligible(member)
@@ -25,9 +25,16 @@ extension NodeCore {
       vips[slot].chain.predecessor = nil
     }
     vips[slot].chain.serial = 0
-    let next: MemberIndex? = vips[slot].keepsConnections ? nextKeeper(vip) : nil
+    let next: MemberIndex? = vips[slot].keepsConnections ? nextKeeper(vip, now: now) : nil
     vips[slot].chain.next = next
     if let next { effects.append(.passUnknown(vip, to: next)) }
+  }
+
+  /// After a false alarm, `member` has held the VIP beside this node, and may have accepted connections.
+  mutating func resumeChain(_ vip: VIPIndex, at member: MemberIndex, effects: inout EffectBuffer) {
+    guard vips[vip.value].alarm.tolerance > .zero else { return }
+    vips[vip.value].chain = KeeperChain(predecessor: member, next: member)
+    effects.append(.resumeForwarding(vip, to: member))
   }
 
   mutating func joinChain(_ vip: VIPIndex) {
@@ -45,21 +52,23 @@ extension NodeCore {
   }
 
   /// True if the chain may have changed.
-  mutating func noteKept(_ serial: UInt32?, of vip: VIPIndex, at member: MemberIndex) -> Bool {
+  mutating func noteKept(_ serial: UInt32?, forwards: Bool, of vip: VIPIndex, at member: MemberIndex) -> Bool {
     if serial != nil, vips[vip.value].chain.predecessor == member { vips[vip.value].chain.predecessor = nil }
-    return candidacies.keep(vip, at: member, serial: serial) && vips[vip.value].chain.next != nil
+    return candidacies.keep(vip, at: member, serial: serial, forwards: forwards) && vips[vip.value].chain.next != nil
   }
 
-  /// Forwarding never resumes before the next acquisition, because the gate has not noted the NAT connections that opened meanwhile.
-  mutating func followChain(_ vip: VIPIndex, effects: inout EffectBuffer) {
+  /// Forwarding never resumes here, because the gate has not noted the NAT connections that opened meanwhile.
+  mutating func followChain(_ vip: VIPIndex, now: Instant, effects: inout EffectBuffer) {
     guard let before: MemberIndex = vips[vip.value].chain.next else { return }
-    let next: MemberIndex? = vips[vip.value].isClaimed || vips[vip.value].chain.serial != 0 ? nextKeeper(vip) : nil
+    let next: MemberIndex? =
+      vips[vip.value].isClaimed || vips[vip.value].chain.serial != 0 ? nextKeeper(vip, now: now) : nil
     guard next != before else { return }
     vips[vip.value].chain.next = next
     effects.append(.redirectUnknown(vip, to: next))
   }
 
-  private func nextKeeper(_ vip: VIPIndex) -> MemberIndex? {
+  private func nextKeeper(_ vip: VIPIndex, now: Instant) -> MemberIndex? {
+    if let member: MemberIndex = keeperInFalseAlarm(vip, now: now) { return member }
     let chain: KeeperChain = vips[vip.value].chain
     if let member: MemberIndex = chain.predecessor, members.isAlive(member),
       candidacies[vip, member].position != .holder
@@ -68,7 +77,8 @@ extension NodeCore {
     }
     let own: (UInt32, UInt64) = chain.serial == 0 ? (.max, .max) : (chain.serial, members[selfIndex].nameHash)
     var best: (member: MemberIndex?, place: (UInt32, UInt64)) = (nil, (0, .max))
-    for slot in 0..<memberCount where slot != selfIndex.value && members.isAlive(MemberIndex(slot)) {
+    for slot in 0..<memberCount
+    where slot != selfIndex.value && mayHaveConnections(MemberIndex(slot), of: vip, now: now) {
       let member: MemberIndex = MemberIndex(slot)
       let place: (UInt32, UInt64) = (candidacies[vip, member].keptSerial ?? 0, members[member].nameHash)
       if place > best.place, place < own { best = (member, place) }

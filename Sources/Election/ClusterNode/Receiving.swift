@@ -42,7 +42,7 @@ extension NodeCore {
       }
       voting.leases.hearEnd(of: datagram.header.boot.fold, now: now)
       // A node that leaves names its last successors in the same datagram.
-      takeReleases(datagram, from: sender, receivedAt: receivedAt)
+      takeReleases(datagram, from: sender, receivedAt: receivedAt, effects: &effects)
       memberEnded(
         sender, cause: reason == .left ? .holderLeft(sender) : .holderResigned(sender), now: now, effects: &effects)
       finish(now: now, effects: &effects)
@@ -131,7 +131,7 @@ extension NodeCore {
       listenUntil = max(listeningSince + longestDetection, now + max(detectionTime, members[sender].patience))
     }
     if datagram.softwareVersion.count > 0 { versionsHeard[sender.value].set(datagram.softwareVersion) }
-    takeReleases(datagram, from: sender, receivedAt: receivedAt)
+    takeReleases(datagram, from: sender, receivedAt: receivedAt, effects: &effects)
     takeVIPs(datagram, from: sender, receivedAt: receivedAt, isNext: isNext, now: now, effects: &effects)
     withdrawUntold(sender, receivedAt: receivedAt, now: now, effects: &effects)
     if members.hearsUs(sender, now: now), !faults.contains(.ownEvidenceOnly) {
@@ -139,7 +139,9 @@ extension NodeCore {
     }
   }
 
-  private mutating func takeReleases(_ datagram: Datagram, from sender: MemberIndex, receivedAt: Instant) {
+  private mutating func takeReleases(
+    _ datagram: Datagram, from sender: MemberIndex, receivedAt: Instant, effects: inout EffectBuffer
+  ) {
     for position in 0..<datagram.releases.count {
       let notice = datagram.releases[position]
       guard let slot = vipSlots.slot(of: notice.vip),
@@ -148,6 +150,9 @@ extension NodeCore {
       else { continue }
       _ = stopAwaiting(slot, sender)
       if vips[slot].isClaimed {
+        if notice.keepsConnections, notice.cause == .unsaid, notice.successor == members[selfIndex].nameHash {
+          resumeChain(VIPIndex(slot), at: sender, effects: &effects)
+        }
         announceAgain(slot, now: receivedAt)
         continue
       }
@@ -217,7 +222,7 @@ extension NodeCore {
       let before = candidacies[vip, sender].holderHeard
       let isAwaited = stopAwaiting(slot, sender)
       let serial = position < datagram.kept.count ? datagram.kept[position].value : 0
-      let changesChain = noteKept(report.relays ? serial : nil, of: vip, at: sender)
+      let changesChain = noteKept(report.relays ? serial : nil, forwards: report.forwards, of: vip, at: sender)
       candidacies.note(
         vip, of: sender, passesUnknown: report.passesUnknown, isUnconfigured: report.isUnconfigured,
         holderHeard: faults.contains(.hearsayIgnored) ? 0 : report.holder,
@@ -236,6 +241,7 @@ extension NodeCore {
       if place == .holder, !held {
         supersede(vip, by: sender, now: now)
         if vips[slot].isClaimed { tellRival(slot, now: now) }
+        if vips[slot].isClaimed, report.forwards { resumeChain(vip, at: sender, effects: &effects) }
       }
       if held, place != .holder, !vips[slot].isClaimed, VIPClaim.holder(vip, members, candidacies) == nil {
         // The datagram that was overtaken, or lost, may say who is to have it.

@@ -42,9 +42,12 @@ extension NodeCore {
       if !faults.isEmpty { decision = planted(decision, vip, standing) }
       if !vips[slot].isClaimed, !decision.isAcquisition { endLease(slot, now: now) }
       noteHolder(vip, vacancy: vacancy, now: now, effects: &effects)
+      if returnIfFalseAlarm(vip, now: now, effects: &effects) { continue }
       guard carryOut(decision, vip, now: now, effects: &effects) else { break }
     }
-    followChain(vip, effects: &effects)
+    expireFalseAlarm(vip, now: now, effects: &effects)
+    followChain(vip, now: now, effects: &effects)
+    scheduleFalseAlarm(slot, now: now)
     announceIfDue(vip, now: now, effects: &effects)
     noteLeaseDeadline(slot, now: now)
     noteStep(slot)
@@ -138,8 +141,12 @@ extension NodeCore {
     precondition(vips[slot].phase == .idle, "a VIP is acquired from idle only")
     var silence = TimeSpan.zero
     if case .holderDead(let member) = cause { silence = now - members[member].evidenceAt }
-    if case .moved = cause { vips[slot].gainedByMove = true } else { vips[slot].gainedByMove = false }
-    if vips[slot].gainedByMove { vips[slot].fitness.forgetFaults() }
+    if case .moved = cause {
+      vips[slot].gainedByMove = true
+      vips[slot].fitness.forgetFaults()
+    } else if vips[slot].alarm.keepsUntil == nil {
+      vips[slot].gainedByMove = false
+    }
     vips[slot].phase = .acquiring
     vips[slot].gainedAt = now
     vips[slot].acquiresPending += 1
@@ -153,9 +160,10 @@ extension NodeCore {
     }
     vips[slot].awaitedSuccessor = nil
     if faults.contains(.announcesEarly) { vips[slot].announcements.startBurst(now: now) }
-    headChain(vip, cause: cause, effects: &effects)
+    let window: TimeSpan? = noteTakeover(vip, cause: cause, now: now)
+    headChain(vip, cause: cause, now: now, effects: &effects)
     effects.append(.acquire(vip, cause: cause))
-    effects.append(.event(NodeEvent(.vipGained(vip), cause: cause, elapsed: silence)))
+    effects.append(.event(NodeEvent(.vipGained(vip), cause: cause, elapsed: silence, revertsWithin: window)))
     sendWanted = true
   }
 
@@ -182,17 +190,21 @@ extension NodeCore {
     if case .quietening = vips[slot].phase { effects.append(.handoverCancelled(vip)) }
     vips[slot].phase = .idle
     vips[slot].announcements.stop()
+    let keeps: Bool = survivesDrop(vip, cause: cause, now: now)
+    let window: TimeSpan? = keeps ? timeToRegain(vip, now: now) : nil
     if !faults.contains(.keepsAddress) {
       vips[slot].releasesPending += 1
-      if outlastsRoute(vip) { effects.append(.keepConnections(vip, gently: false)) }
+      if keeps || outlastsRoute(vip) { effects.append(.keepConnections(vip, gently: false)) }
       effects.append(.release(vip, cause: cause))
     }
     endLease(slot, now: now)
-    effects.append(.event(NodeEvent(.vipLost(vip), cause: cause)))
+    effects.append(.event(NodeEvent(.vipLost(vip), cause: cause, revertsWithin: window)))
     vips[slot].cause = cause
     switch cause {
     case .yielded(let rival), .yieldedUnheard(let rival):
-      noteRelease(vips[slot].nameHash, successor: rival, Handover(to: rival, cause: cause))
+      noteRelease(
+        vips[slot].nameHash, successor: rival,
+        Handover(to: rival, cause: cause, keepsConnections: keeps && rival == vips[slot].alarm.displaced?.member))
     default: break
     }
     sendWanted = true

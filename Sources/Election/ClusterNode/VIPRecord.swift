@@ -76,6 +76,7 @@ struct VIPRecord: Sendable {
   var announcements = AnnouncementSchedule()
 
   var chain: KeeperChain = KeeperChain()
+  var alarm: FalseAlarm = FalseAlarm()
   /// A drain leaves it here for now, because its handover would end requests.
   var defersDrain: Bool = false
 
@@ -98,6 +99,7 @@ struct VIPRecord: Sendable {
   /// that nobody vouches for, the next announcement.
   var stepDeadline: Instant {
     var deadline = min(claim.wakeAt, announcements.next, leaseCheckAt, fitness.deadline)
+    deadline = min(deadline, alarm.checkAt)
     switch phase {
     case .quietening(_, let end), .removing(_, let end): deadline = min(deadline, end)
     case .acquiring: deadline = min(deadline, acquireDeadline)

@@ -15,6 +15,8 @@ package struct Candidacy: Hashable, Sendable {
   package var passesUnknown = false
   /// Its place among the former holders that keep connections, or 0. Nil if it does not relay, as an earlier release does not.
   package var keptSerial: UInt32?
+  /// It tolerates pauses, and forwards unknown segments now.
+  package var forwards: Bool = false
   /// The holder that it hears, by a fold of the name; 0 for none.
   package var holderHeard: UInt32 = 0
   /// Its configuration does not name the VIP.
@@ -119,8 +121,9 @@ package struct CandidacyTable: ~Copyable, Sendable {
   }
 
   /// True if the serial has changed.
-  package mutating func keep(_ vip: VIPIndex, at member: MemberIndex, serial: UInt32?) -> Bool {
+  package mutating func keep(_ vip: VIPIndex, at member: MemberIndex, serial: UInt32?, forwards: Bool) -> Bool {
     let index: Int = place(vip, member)
+    rows[index].forwards = forwards
     return exchange(&rows[index].keptSerial, with: serial) != serial
   }
 

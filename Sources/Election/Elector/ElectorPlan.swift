@@ -83,7 +83,8 @@ struct ElectorPlan: Sendable {
             : Self.pathOfConnections(of: $0, configuration) != nil || offPath[$0.name] != nil,
           lease: $0.lease,
           addresses: Self.digest(of: $0), service: Self.service(of: $0, configuration),
-          hasOwnLink: $0.usesARP && !configuration.interfaces.contains($0.interface) && !servesAsStandby)
+          hasOwnLink: $0.usesARP && !configuration.interfaces.contains($0.interface) && !servesAsStandby,
+          pauseTolerance: $0.usesARP && !$0.usesOffers ? configuration.pauseTolerance ?? .zero : .zero)
       },
       services: (configuration.services ?? []).map {
         .init(name: $0.slotName, lease: $0.lease, node: configuration.node, prefer: $0.prefer)

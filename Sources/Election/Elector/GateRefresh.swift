@@ -159,6 +159,11 @@ struct GateRefresh {
     }
   }
 
+  mutating func resumeForwarding(_ vip: VIPIndex, to member: MemberIndex, now: Instant) {
+    forwarding[vip.value] = (now + ElectionLimits.connectionsKept, false)
+    redirectUnknown(vip, to: member)
+  }
+
   func redirectUnknown(_ vip: VIPIndex, to member: MemberIndex?) {
     guard let deadlines, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
     let (slot, until): (Int, Instant) = (slots[vip.value], forwarding[vip.value].until)

@@ -75,6 +75,8 @@ extension Hands {
     held[vip.value] = nil
     for address in addresses { lifetimes.forget(address) }
     connections[vip.value].kept = VIPConnections.Kept(addresses: addresses, gate: gate, since: Clock.monotonic)
+    // After a quick gain and loss, `beginConnections` may have undone the heartbeat thread's store.
+    deadlines?.prolongConnections(gate, until: Clock.boot + GateRefresh.keptAtOnce)
     reporter.report(
       .connectionsStay(vip: names.vip(vip), deadline: ElectionLimits.connectionsKept, gently: gently))
     return true

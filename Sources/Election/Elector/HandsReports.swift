@@ -198,21 +198,24 @@ extension Hands {
       steps["activate"] = (announcedAt - began).nanoseconds
     }
     tell(
-      .vipGained, subject: names.vip(vip), cause: words(gain.event.cause, vip: vip.value), at: gain.at, steps: steps)
+      .vipGained, subject: names.vip(vip), cause: words(gain.event.cause, vip: vip.value), at: gain.at, steps: steps,
+      revertsWithin: gain.event.revertsWithin)
   }
 
   private func vipEvent(_ kind: ElectorEvent.Kind, _ vip: VIPIndex, _ event: NodeEvent, at: Instant) {
     var cause = words(event.cause, vip: vip.value)
     if kind == .vipAddressFailed { cause = addressFaults[vip.value] ?? cause }
-    tell(kind, subject: names.vip(vip), cause: cause, at: at, steps: [:])
+    tell(kind, subject: names.vip(vip), cause: cause, at: at, revertsWithin: event.revertsWithin)
   }
 
   func tell(
-    _ kind: ElectorEvent.Kind, subject: String, cause: String, at: Instant, steps: [String: Int64] = [:]
+    _ kind: ElectorEvent.Kind, subject: String, cause: String, at: Instant, steps: [String: Int64] = [:],
+    revertsWithin: TimeSpan? = nil
   ) {
     let unix = Clock.unixNanoseconds - (Clock.monotonic - at).nanoseconds
-    reporter.report(
-      .event(ElectorEvent(kind: kind, subject: subject, cause: cause, unixNanoseconds: unix, steps: steps)))
+    var event: ElectorEvent = .init(kind: kind, subject: subject, cause: cause, unixNanoseconds: unix, steps: steps)
+    event.revertsWithin = revertsWithin
+    reporter.report(.event(event))
   }
 }
 

@@ -42,6 +42,8 @@ struct HeartbeatLoop: ~Copyable {
   private var armedAt = Instant.distantFuture
   private var statusDueAt: Instant
   private var statusInterval: TimeSpan
+  /// A host may pause only this thread's core. The watchdog must not kill the elector for that.
+  private var pauseTolerance: TimeSpan
   private var beat: UInt64 = 0
   private var counters = ShellCounters()
   /// Members whose software version the hands know.
@@ -77,6 +79,7 @@ struct HeartbeatLoop: ~Copyable {
     times = ReceiveTimes(now: Clock.monotonic)
     statusDueAt = Instant(nanoseconds: 0)
     statusInterval = Self.statusInterval(vips: plan.cluster.vips.count)
+    pauseTolerance = plan.configuration.pauseTolerance ?? .zero
     store(self.node.bootID.high, .bootHigh)
     store(self.node.bootID.low, .bootLow)
     store(self.node.nextSequence, .nextSequence)
@@ -136,7 +139,7 @@ struct HeartbeatLoop: ~Copyable {
     beat &+= 1
     store(beat, .beat)
     shared.beat.store(beat, ordering: .relaxed)
-    store(UInt64(node.detectionTime.nanoseconds), .detectionNanoseconds)
+    store(UInt64(max(node.detectionTime, pauseTolerance).nanoseconds), .detectionNanoseconds)
   }
 
   /// Everything that has arrived is known before any timer is judged. False if more waits than is taken at once.
@@ -171,6 +174,7 @@ struct HeartbeatLoop: ~Copyable {
       node.reconfigure(plan.cluster, authenticator: plan.authenticator, now: now, effects: &effects)
       ways = PeerWays(of: node, plan: plan, before: ways)
       statusInterval = Self.statusInterval(vips: plan.cluster.vips.count)
+      pauseTolerance = plan.configuration.pauseTolerance ?? .zero
       // Slots that fall away are released under their old names first; what new ones stand for is known before anything
       // is acquired.
       carryOut(now: now)
@@ -271,6 +275,7 @@ struct HeartbeatLoop: ~Copyable {
       gate.keepConnections(vip, now: wokeAt)
       tellHands(.keepConnections(vip, gently: gently))
     case .passUnknown(let vip, let member): gate.passUnknown(vip, to: member)
+    case .resumeForwarding(let vip, let member): gate.resumeForwarding(vip, to: member, now: wokeAt)
     case .redirectUnknown(let vip, let member): gate.redirectUnknown(vip, to: member)
     case .announce(let vip): tellHands(.announce(vip))
     case .handoverStarting(let vip, let member, let deadline):

@@ -208,7 +208,8 @@ extension VIPReport: WireEntry {
       eligible: bytes.u8(offset + 11) & 1 == 1, passesUnknown: bytes.u8(offset + 11) & 2 == 2,
       holder: bytes.u8(offset + 11) & 4 == 4 ? bytes.u32(offset + 12) : 0,
       isUnconfigured: bytes.u8(offset + 11) & 8 == 8,
-      term: bytes.u8(offset + 11) & 4 == 4 ? 0 : bytes.u32(offset + 12), relays: bytes.u8(offset + 11) & 16 == 16)
+      term: bytes.u8(offset + 11) & 4 == 4 ? 0 : bytes.u32(offset + 12), relays: bytes.u8(offset + 11) & 16 == 16,
+      forwards: bytes.u8(offset + 11) & 32 == 32)
   }
 }
 

@@ -169,7 +169,8 @@ package struct PeerReport: Equatable, Sendable {
 
 /// What the sender is to a VIP. Flag 1: eligible; flag 2: it could pass on what belongs to a previous holder's connections;
 /// flag 4: it hears another member that holds the VIP, and names it; flag 8: its configuration does not name the VIP any more,
-/// and this is the last that it tells of it; flag 16: it sends and follows `KeptSerial`s.
+/// and this is the last that it tells of it; flag 16: it sends and follows `KeptSerial`s; flag 32: it tolerates pauses, and
+/// forwards unknown segments now.
 ///
 ///     0 VIP (64) | 8 priority (16) | 10 role (8) | 11 flags (8) | 12 term, or with flag 4 fold of the holder's name (32)
 package struct VIPReport: Equatable, Sendable {
@@ -181,6 +182,7 @@ package struct VIPReport: Equatable, Sendable {
   package var eligible: Bool
   package var passesUnknown: Bool
   package var relays: Bool
+  package var forwards: Bool
   /// `StableHash.fold` of the name of the holder that the sender hears; 0 for none.
   package var holder: UInt32
   package var isUnconfigured: Bool
@@ -188,8 +190,9 @@ package struct VIPReport: Equatable, Sendable {
 
   @inlinable package init(
     vip: UInt64, priority: UInt16, role: Role, eligible: Bool, passesUnknown: Bool = false, holder: UInt32 = 0,
-    isUnconfigured: Bool = false, term: UInt32 = 0, relays: Bool = false
+    isUnconfigured: Bool = false, term: UInt32 = 0, relays: Bool = false, forwards: Bool = false
   ) {
+    self.forwards = forwards
     self.relays = relays
     self.isUnconfigured = isUnconfigured
     self.vip = vip

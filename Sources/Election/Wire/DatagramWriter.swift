@@ -99,7 +99,8 @@ package struct DatagramWriter {
     let flags: UInt8 =
       (report.eligible ? 1 : 0) | (report.passesUnknown ? 2 : 0) | (report.holder == 0 ? 0 : 4)
       | (report.isUnconfigured ? 8 : 0)
-    buffer.set(report.relays ? flags | 16 : flags, at: at + 11)
+    let chain: UInt8 = (report.relays ? 16 : 0) | (report.forwards ? 32 : 0)
+    buffer.set(flags | chain, at: at + 11)
     buffer.set(report.holder == 0 ? report.term : report.holder, at: at + 12)
     return true
   }

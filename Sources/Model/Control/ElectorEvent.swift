@@ -1,5 +1,7 @@
 // One line of the event log, as the elector reports it.
 
+package import Primitives
+
 package struct ElectorEvent: Codable, Equatable, Sendable {
   package enum Kind: String, Codable, Sendable {
     case vipGained, vipLost, vipAddressFailed, memberAlive, memberSuspect, memberDead, handoverDone, warning
@@ -16,6 +18,8 @@ package struct ElectorEvent: Codable, Equatable, Sendable {
   package var steps: [String: Int64]
   /// Of `connectionsEnded`.
   package var count: Int?
+  /// Of a gain or loss that may be a false alarm: the opposite event would follow within this time.
+  package var revertsWithin: TimeSpan?
 
   package init(kind: Kind, subject: String, cause: String, unixNanoseconds: Int64, steps: [String: Int64] = [:]) {
     self.kind = kind

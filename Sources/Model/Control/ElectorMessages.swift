@@ -92,6 +92,8 @@ package struct ElectorConfiguration: Codable, Equatable, Sendable {
   package var keys: [[UInt8]]
   package var heartbeat: TimeSpan
   package var deadAfter: Int
+  /// A holder that is silent for no longer than this keeps its connections, and gets its VIPs back.
+  package var pauseTolerance: TimeSpan?
   package var aloneAfter: TimeSpan
   package var members: [MemberConfiguration]
   package var vips: [VIPConfiguration]

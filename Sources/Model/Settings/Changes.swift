@@ -131,6 +131,7 @@ enum Changes {
     if let usual = defaults[path] {
       return ["\(path) \(left == "none" ? usual : left) → \(right == "none" ? usual : right)"]
     }
+    if path == "pause_tolerance" { return ["profile is \(right == "none" ? "no longer" : "now") vm-fast"] }
     if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "local_addresses" { return differences("address", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }

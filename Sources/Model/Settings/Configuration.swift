@@ -35,8 +35,10 @@ package struct Configuration: Equatable, Sendable {
     package var paths: PathsMode = .act
     /// Of members whose interfaces have other names than `interfaces`.
     package var memberInterfaces: [NodeName: [String]] = [:]
-    /// The file sets none of `profile`, `heartbeat` and `dead_after`.
+    /// The file sets neither `heartbeat` nor `dead_after`, and no profile other than `vm-fast`.
     package var hasDefaultTiming: Bool = false
+    /// See `ElectorConfiguration.pauseTolerance`.
+    package var pauseTolerance: TimeSpan?
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
 
@@ -237,11 +239,13 @@ package struct Configuration: Equatable, Sendable {
   /// What the elector of `node` needs; nil for a lone balancer. `keys`: contents of `keyFiles`, in their order.
   package func elector(node: NodeName, keys: [[UInt8]]) -> ElectorConfiguration? {
     guard let cluster else { return nil }
-    return ElectorConfiguration(
+    var elector: ElectorConfiguration = ElectorConfiguration(
       clusterName: cluster.name, node: node, interfaces: cluster.interfaces, transport: cluster.transport,
       group: cluster.group, keys: keys,
       heartbeat: cluster.heartbeat, deadAfter: cluster.deadAfter, aloneAfter: cluster.aloneAfter,
       members: cluster.members, vips: vips, services: services.map(LeasedService.init), digest: digest)
+    elector.pauseTolerance = cluster.pauseTolerance
+    return elector
   }
 
   /// What the balancer of `node` needs. `cores`: how many threads `auto` means. `cookieKeys`: derived from the cluster's

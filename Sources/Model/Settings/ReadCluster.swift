@@ -52,7 +52,9 @@ extension Reader {
       maximumDraining: coreShare?.limit(of: members.count) ?? 1, members: members, drainShares: shares,
       zonePort: zonePort, adopt: adopt, apply: apply, forgetAfter: forgetAfter, paths: paths,
       memberInterfaces: memberInterfaces(fields["members"], interfaces),
-      hasDefaultTiming: ["profile", "heartbeat", "dead_after"].allSatisfy { fields[$0] == nil })
+      hasDefaultTiming: ["heartbeat", "dead_after"].allSatisfy { fields[$0] == nil }
+        && (fields["profile"] == nil || profile.pauseTolerance != nil),
+      pauseTolerance: profile.pauseTolerance)
   }
 
   /// A key that must be there.

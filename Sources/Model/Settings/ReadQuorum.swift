@@ -9,12 +9,15 @@ import Quorum
 struct Profile {
   var heartbeat: TimeSpan
   var lease: TimeSpan
+  var pauseTolerance: TimeSpan?
 
   static let none = Profile(heartbeat: .milliseconds(10), lease: .milliseconds(120))
   static let aggressive = Profile(heartbeat: .milliseconds(10), lease: .milliseconds(50))
   static let lan = Profile(heartbeat: .milliseconds(20), lease: .milliseconds(120))
   /// For guests whose host lets them stand still now and then.
   static let vm = Profile(heartbeat: .milliseconds(100), lease: .milliseconds(600))
+  /// For the same guests. A pause moves their VIPs for a moment, but breaks no connection.
+  static let vmFast: Profile = Profile(heartbeat: none.heartbeat, lease: vm.lease, pauseTolerance: .milliseconds(500))
   /// For members at different sites. Changes of voters rely on no lease being longer.
   static let wan = Profile(heartbeat: .milliseconds(200), lease: LeaseLimits.longest)
 }
@@ -24,7 +27,8 @@ extension Reader {
   static let heartbeatsPerLease: Int64 = 3
 
   func profile(_ field: Field?) -> Profile? {
-    choice(field, ["none": Profile.none, "aggressive": .aggressive, "lan": .lan, "vm": .vm, "wan": .wan])
+    choice(
+      field, ["none": Profile.none, "aggressive": .aggressive, "lan": .lan, "vm": .vm, "vm-fast": .vmFast, "wan": .wan])
   }
 
   /// The lease of a VIP; nil where it needs no majority.

@@ -42,7 +42,8 @@ extension Simulation {
         queue.push(
           at: now + draw(0...5_000_000),
           .quietened(host: UInt8(host), epoch: hosts[host].epoch, vip: UInt8(vip.value)))
-      case .handoverCancelled, .moveRefused, .event, .keepConnections, .passUnknown, .redirectUnknown, .shutService,
+      case .handoverCancelled, .moveRefused, .event, .keepConnections, .passUnknown, .resumeForwarding,
+        .redirectUnknown, .shutService,
         .lease:
         break
       case .exit:

@@ -128,14 +128,16 @@ package struct Simulation: ~Copyable {
     let spread = random.chance(1, in: 3)
     let isGated = random.chance(1, in: 2)
     let unicast = random.chance(1, in: 4)
+    let toleratesPauses: Bool = setup.seed % 3 == 0
     var orders: [[NodeName]] = []
     for node in 0..<count {
       if mixed || node == 0 { orders = (0..<vipCount).map { _ in names.shuffled(using: &random) } }
       let vips = (0..<vipCount).map { vip in
         ClusterConfiguration.VIP(
           name: "vip\(vip)", prefer: spread ? nil : orders[vip], failback: failback, isConditional: true,
-          announce: .seconds(60), isGated: isGated || usesQuorum, lease: usesQuorum ? leaseLength : nil,
-          addresses: addresses(of: vip, at: node))
+          announce: .seconds(60), isGated: isGated || usesQuorum, keepsConnections: toleratesPauses,
+          lease: usesQuorum ? leaseLength : nil,
+          addresses: addresses(of: vip, at: node), pauseTolerance: toleratesPauses ? intervals[0] * 10 : .zero)
       }
       configurations.append(
         ClusterConfiguration(

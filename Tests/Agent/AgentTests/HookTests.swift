@@ -53,7 +53,7 @@ private func take(_ queue: inout HookQueue) -> (event: HookEvent, dropped: Int)?
   func queue() {
     var queue = HookQueue()
     let count = HookQueue.limit + 5
-    for number in 0..<count { queue.add(event("web", .gained, "\(number)")) }
+    for number in 0..<count { queue.add(event("web", .gained, "\(number)"), now: Instant(nanoseconds: 0)) }
     let first = take(&queue)
     #expect(first?.event.cause == "5" && first?.dropped == 5)
     let second = take(&queue)
@@ -61,6 +61,16 @@ private func take(_ queue: inout HookQueue) -> (event: HookEvent, dropped: Int)?
     var last = second
     while let next = take(&queue) { last = next }
     #expect(last?.event.cause == "\(count - 1)" && queue.isEmpty)
+  }
+
+  @Test func `a possible false alarm waits, is cancelled by its opposite, and runs at a stop`() throws {
+    let path = try script("echo $AFLOAT_CAUSE >> $OUT")
+    let (runner, _) = try runner()
+    var doubtful = event("web", .lost, "doubtful", path)
+    doubtful.notBefore = .distantFuture
+    for one in [doubtful, event("web", .gained, "back", path), doubtful] { runner.post(one) }
+    runner.stop()
+    #expect(written() == ["doubtful"])
   }
 
   @Test("events of a VIP are run in order with their environment, and a stop waits for them")

@@ -83,7 +83,8 @@ struct Bench {
   init(
     count: Int, heartbeat: TimeSpan = .milliseconds(10), failback: FailbackRule = .never, vips: Int = 1,
     prefer: Bool = true, transport: ClusterConfiguration.Transport = .multicast, paths: Int = 1,
-    gated: Bool = false, keepsConnections: Bool = false, deadAfter: Int = 3, lease: TimeSpan? = nil
+    gated: Bool = false, keepsConnections: Bool = false, deadAfter: Int = 3, lease: TimeSpan? = nil,
+    pauseTolerance: TimeSpan = .zero
   ) {
     let names = (0..<count).map { NodeName("n\($0 + 1)")! }
     configurations = names.map { name in
@@ -94,7 +95,8 @@ struct Bench {
         vips: (0..<vips).map {
           .init(
             name: $0 == 0 ? "web" : "web\($0)", prefer: prefer ? names : nil, failback: failback,
-            isConditional: true, isGated: gated || lease != nil, keepsConnections: keepsConnections, lease: lease)
+            isConditional: true, isGated: gated || lease != nil, keepsConnections: keepsConnections, lease: lease,
+            pauseTolerance: pauseTolerance)
         }, softwareVersion: "1.0")
     }
     if let lease {

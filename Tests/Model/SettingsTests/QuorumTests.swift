@@ -25,6 +25,7 @@ private func file(
 @Suite struct QuorumTests {
   @Test(arguments: [
     ("profile: none", 10, 120), ("profile: aggressive", 10, 50), ("profile: lan", 20, 120), ("profile: vm", 100, 600),
+    ("profile: vm-fast", 10, 600),
     ("heartbeat: 5ms, profile: lan", 5, 120),
   ])
   func aProfileGivesHeartbeatAndLease(_ cluster: String, heartbeat: Int64, lease: Int64) throws {

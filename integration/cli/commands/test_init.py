@@ -1,5 +1,6 @@
 """`afloat init` looks at the application and at the machine before it writes a file."""
 
+import re
 import sys
 from pathlib import Path
 
@@ -43,6 +44,22 @@ def init(host):
         return done.returncode, done.stderr, file.read_text() if file.exists() else None
 
     return run
+
+
+@pytest.mark.parametrize("detection,forwards,options,profiles", [
+    ("false", 0, "", []), ("true", 0, "", ["vm-fast"]), ("true", 1, "", ["vm"]), ("true", 1, "--app 8080", ["vm-fast"]),
+])
+def test_a_virtual_machine_fails_over_quickly_unless_its_vip_may_lead_to_containers(host, init, detection, forwards, options, profiles):
+    host.run("sysctl", f"net.ipv4.ip_forward={forwards}")
+    _, errors, file = init(options, f"mount --bind /bin/{detection} /usr/bin/systemd-detect-virt;")
+    assert file and re.findall(r"profile: (\S+)", file) == profiles, errors
+
+
+def test_a_repetition_accepts_another_profile(host, init):
+    first = init("", "mount --bind /bin/true /usr/bin/systemd-detect-virt;")[2]
+    Path(host.directory, "saved").write_text(first)
+    status, errors, file = init("", f"cp {host.directory}/{{saved,afloat.yaml}}; mount --bind /bin/false /usr/bin/systemd-detect-virt;")
+    assert (status, file) == (0, first), errors
 
 
 def test_it_names_tls_and_loopback(host, init):

@@ -43,6 +43,7 @@ final class HookLoop {
         guard let run = lane.run, let event = lane.event, now >= run.deadline, run.end() else { continue }
         runner.failed(event, "it took longer than \(runner.timeLimit.milliseconds) ms and was killed")
       }
+      for (vip, lane) in lanes where lane.run == nil { startNext(vip) }
       if let stopBy, now >= stopBy || lanes.isEmpty { return leave() }
     }
   }
@@ -50,6 +51,7 @@ final class HookLoop {
   private var nextDeadline: Instant {
     var next = min(Clock.monotonic + .seconds(60), stopBy ?? .distantFuture)
     for lane in lanes.values { if let run = lane.run, !run.isOverdue { next = min(next, run.deadline) } }
+    for lane in lanes.values where lane.run == nil { next = min(next, lane.queue.notBefore ?? next) }
     return next
   }
 
@@ -61,14 +63,16 @@ final class HookLoop {
         lanes[event.vip] = Lane(number: nextNumber)
         nextNumber += 1
       }
-      lanes[event.vip]?.queue.add(event)
+      lanes[event.vip]?.queue.add(event, now: Clock.monotonic)
       if lanes[event.vip]?.run == nil { startNext(event.vip) }
     }
   }
 
   /// The lane is gone when nothing waits in it.
   private func startNext(_ vip: String) {
-    while let number = lanes[vip]?.number, let (event, dropped) = lanes[vip]?.queue.next() {
+    while let number = lanes[vip]?.number {
+      if stopBy == nil, let due: Instant = lanes[vip]?.queue.notBefore, Clock.monotonic < due { return }
+      guard let (event, dropped) = lanes[vip]?.queue.next() else { break }
       if dropped > 0 { runner.failed(event, "\(dropped) earlier events were skipped: the hook is too slow") }
       lanes[vip]?.event = event
       lanes[vip]?.lineCount = 0

@@ -18,6 +18,8 @@ package struct HookEvent: Equatable, Sendable {
   package var path: String
   package var addresses: String
   package var interface: String
+  /// Of a possible false alarm. The hook waits until then, and the opposite event cancels it.
+  package var notBefore: Instant?
 
   package init(vip: String, kind: Kind, cause: String, path: String, addresses: String = "", interface: String = "") {
     self.vip = vip
@@ -26,6 +28,11 @@ package struct HookEvent: Equatable, Sendable {
     self.path = path
     self.addresses = addresses
     self.interface = interface
+  }
+
+  fileprivate func undoes(_ earlier: HookEvent, now: Instant) -> Bool {
+    now < earlier.notBefore ?? now && Set([kind, earlier.kind]) == [.gained, .lost]
+      && (path, addresses, interface) == (earlier.path, earlier.addresses, earlier.interface)
   }
 
   /// What the program gets besides what every program of operators gets. There is no term without quorum.
@@ -47,8 +54,11 @@ package struct HookQueue: Sendable {
   package init() {}
 
   package var isEmpty: Bool { waiting.isEmpty }
+  /// The next event must wait until then.
+  package var notBefore: Instant? { waiting.first?.notBefore }
 
-  package mutating func add(_ event: HookEvent) {
+  package mutating func add(_ event: HookEvent, now: Instant) {
+    if let last: HookEvent = waiting.last, event.undoes(last, now: now) { return waiting.removeLast(1) }
     if waiting.count >= Self.limit {
       waiting.removeFirst()
       dropped += 1

@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Kernel
 internal import Logging
 internal import Primitives
 
@@ -27,10 +28,10 @@ struct VIPHooks {
     switch event.kind {
     case .vipGained:
       held[event.subject] = vip
-      run(vip, .gained, event.cause)
+      run(vip, .gained, event.cause, after: event.revertsWithin)
     case .vipLost:
       let known = held.removeValue(forKey: event.subject)
-      run(vip ?? known, .lost, event.cause)
+      run(vip ?? known, .lost, event.cause, after: event.revertsWithin)
     case .vipAddressFailed: run(vip, .failed, event.cause)
     case .memberAlive, .memberSuspect, .memberDead, .pathLost, .pathBack, .handoverDone, .connectionsEnded, .warning:
       break
@@ -63,16 +64,19 @@ struct VIPHooks {
     store.flush()
   }
 
-  private mutating func run(_ vip: VIPConfiguration?, _ kind: HookEvent.Kind, _ cause: String) {
+  private mutating func run(
+    _ vip: VIPConfiguration?, _ kind: HookEvent.Kind, _ cause: String, after delay: TimeSpan? = nil
+  ) {
     guard let vip, let path = vip.onChange else { return }
     do {
       if runner == nil {
         runner = try HookRunner(environment: environment, events: events, logger: logger, note: store.note)
       }
-      runner?.post(
-        HookEvent(
-          vip: vip.name, kind: kind, cause: cause, path: path,
-          addresses: vip.addresses.map(\.description).joined(separator: " "), interface: vip.interface))
+      var event: HookEvent = HookEvent(
+        vip: vip.name, kind: kind, cause: cause, path: path,
+        addresses: vip.addresses.map(\.description).joined(separator: " "), interface: vip.interface)
+      event.notBefore = delay.map { Clock.monotonic + $0 }
+      runner?.post(event)
     } catch { logger.error("cannot run the hook of VIP \(vip.name): \(error)") }
   }
 }

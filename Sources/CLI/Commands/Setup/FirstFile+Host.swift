@@ -38,6 +38,8 @@ extension FirstFile {
         ?? (job.postgresql ? Self.database(for: (route.yaml == nil ? prefix : own).network) : .plain))
     (requirements, reach, cloud) = (job.requirements, route.yaml, try route.section())
     isVirtualMachine = reach != nil || Self.detectsHypervisor
+    let family: String = vip.family == .v4 ? "ipv4" : "ipv6"
+    forwardsPackets = (try? Files.read("/proc/sys/net/\(family)/conf/all/forwarding"))?.first == UInt8(ascii: "1")
   }
 
   /// Call for an address that is in use.

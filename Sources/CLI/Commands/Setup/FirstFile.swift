@@ -20,6 +20,8 @@ package struct FirstFile {
   package var vip: AddressPrefix
   package var purpose: Purpose
   package var isVirtualMachine = false
+  /// The host routes packets, as for containers.
+  package var forwardsPackets: Bool = false
   /// These are YAML already.
   var requirements: [String] = []
   var reach: String?
@@ -52,11 +54,21 @@ package struct FirstFile {
     return "{\(keys.compactMap(\.self).joined(separator: ", "))}"
   }
 
+  /// A false alarm is harmless only for a VIP that moves by ARP, and for connections that end on the holder itself.
+  package var profile: (name: String, effect: String)? {
+    guard isVirtualMachine else { return nil }
+    switch purpose {
+    case .application where reach == nil, .plain where reach == nil && !forwardsPackets:
+      return ("vm-fast", "connections survive short VM pauses")
+    default: return ("vm", "slower failover that tolerates VM pauses")
+    }
+  }
+
   package var text: String {
     let transport: String = reach == nil ? "" : "  transport: unicast         # clouds deliver no multicast\n"
     let provider: String = cloud.isEmpty ? "" : "cloud:\n" + cloud.map { "  \($0)\n" }.joined()
-    let profile =
-      isVirtualMachine ? "  profile: vm                # a virtual machine may stall; lan fails over faster\n" : ""
+    let profile: String =
+      profile.map { "  profile: \($0.name)\(String(repeating: " ", count: 18 - $0.name.count))# \($0.effect)\n" } ?? ""
     return """
       # The same file runs on every member. Edit it on any of them, then run: afloat apply
       # /usr/share/doc/afloat/docs/reference/configuration.md describes every key.

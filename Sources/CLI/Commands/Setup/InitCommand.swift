@@ -69,9 +69,8 @@ struct InitCommand: ParsableCommand {
     say(
       "\(config) \(report.changed ? "created" : "exists"): member \(file.node) has \(file.address) on \(file.interface), and the VIP is \(file.vip)"
     )
-    if report.changed, file.isVirtualMachine {
-      say(
-        "this is a virtual machine, so the configuration uses `profile: vm` (slower failover that tolerates VM pauses)")
+    if report.changed, let (name, effect) = file.profile {
+      say("this is a virtual machine, so the configuration uses `profile: \(name)` (\(effect))")
     }
     if report.changed, case .postgresql(_, _, let rules) = file.purpose { explain(rules) }
     if local.agent == nil { try examine() }
@@ -166,14 +165,19 @@ struct InitCommand: ParsableCommand {
         by: ConfigurationEditor(Array(file.text.utf8)).value(of: "members", in: ["cluster"]) ?? "")
       var active = ConfigurationEditor(Array(file.text.utf8))
       active.activateWaitingLines()
-      let expected: [[[UInt8]]] = [Array(file.text.utf8), active.bytes].map(FirstAccessRules.removing)
-      if expected.contains(FirstAccessRules.removing(from: editor.bytes)) { return false }
+      let expected: [[[UInt8]]] = [Array(file.text.utf8), active.bytes].map(Self.linesFromOptions)
+      if expected.contains(Self.linesFromOptions(editor.bytes)) { return false }
     } catch {
       throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")")
     }
     throw ChangeStatus.refused.failure(
       "\(config) already exists with different settings, and init never overwrites it "
         + "(edit it and run afloat apply; or, to start over, stop the agent and move the file away)")
+  }
+
+  /// The profile depends on the release and on the host's state, so a repeated `init` may choose another one.
+  private static func linesFromOptions(_ text: [UInt8]) -> [[UInt8]] {
+    FirstAccessRules.removing(from: text).filter { !$0.starts(with: "  profile:".utf8) }
   }
 
   /// A new key makes a new cluster. The mark has the starting agent set the state of a former one aside.

@@ -15,6 +15,8 @@ package struct AlertSurvey {
   /// A new file or certificate gets this long to reach all nodes.
   private static let rolloutPatience = TimeSpan.seconds(30)
   private static let orderPatience = TimeSpan.seconds(600)
+  /// A paused holder gets its VIP back in this time, and all members report that.
+  private static let falseAlarmPatience: TimeSpan = .seconds(2)
 
   private let sources: APISources
   private let status: APIStatus
@@ -109,7 +111,11 @@ package struct AlertSurvey {
       let seen = sources.view.elector?.vips.first { $0.name == vip.name }
       let cause = vip.holder == status.node && seen?.wasVacant != true ? vip.cause : ""
       let isPlanned = vip.follows.map(wasHandedOver) ?? seen?.isPlanned
-      return vip.holder.map { Fact.held(.vipMoved, vip.name, by: $0, cause: cause, isPlanned: isPlanned ?? false) }
+      var fact: Fact? = vip.holder.map {
+        Fact.held(.vipMoved, vip.name, by: $0, cause: cause, isPlanned: isPlanned ?? false)
+      }
+      if sources.configuration.cluster?.pauseTolerance != nil { fact?.patience = Self.falseAlarmPatience }
+      return fact
     }
     return vips
       + status.services.compactMap { service in
