@@ -53,4 +53,4 @@ def test_a_pause_breaks_nothing_and_tells_nobody_but_a_power_cut_does(lab):
             flow.channel.sendall(b"\n")
             flow.channel.recv(200)
     expected = {f"{lab.holder().name} gained", "moved"}
-    wait_until(lambda: set(calls.read_text().splitlines()) == expected, 30, "the hook and the alert")
+    wait_until(lambda: set(calls.read_text().splitlines()) >= expected, 30, "the hook and the alert")

@@ -22,9 +22,22 @@ extension NetworkMonitor {
         listenerProbes = []
         continue
       }
+      let before: [VIPStatus] = controls.view.elector?.vips ?? []
       let held = heldAddresses
-      listenerProbes = await onProbingQueue { ListenerProbe.run(members, binds: binds, served: served, held: held) }
+      let probes: [ListenerProbe] = await onProbingQueue {
+        ListenerProbe.run(members, binds: binds, served: served, held: held)
+      }
+      let moved: [IPAddress] = addressesMoved(since: before)
+      listenerProbes = probes.filter { $0.vip.map(moved.contains) != true }
     }
+  }
+
+  /// A probe of these may have reached another member, or this node itself behind its firewall.
+  private func addressesMoved(since before: [VIPStatus]) -> [IPAddress] {
+    let present: [VIPStatus] = controls.view.elector?.vips ?? []
+    return plan.cluster.vips.filter { vip in
+      before.first { $0.name == vip.name }?.changedAt != present.first { $0.name == vip.name }?.changedAt
+    }.flatMap { $0.addresses.map(\.address) }
   }
 
   func onProbingQueue<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> Value {

@@ -15,8 +15,8 @@ package struct AlertSurvey {
   /// A new file or certificate gets this long to reach all nodes.
   private static let rolloutPatience = TimeSpan.seconds(30)
   private static let orderPatience = TimeSpan.seconds(600)
-  /// A paused holder gets its VIP back in this time, and all members report that.
-  private static let falseAlarmPatience: TimeSpan = .seconds(2)
+  /// A paused holder gets its VIP back in this time. Above two seconds, repeated pauses do not count as flapping either.
+  private static let falseAlarmPatience: TimeSpan = .seconds(3)
 
   private let sources: APISources
   private let status: APIStatus
