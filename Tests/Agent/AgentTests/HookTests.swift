@@ -68,7 +68,12 @@ private func take(_ queue: inout HookQueue) -> (event: HookEvent, dropped: Int)?
     let (runner, _) = try runner()
     var doubtful = event("web", .lost, "doubtful", path)
     doubtful.notBefore = .distantFuture
-    for one in [doubtful, event("web", .gained, "back", path), doubtful] { runner.post(one) }
+    for (now, cancels) in [(Instant(nanoseconds: 0), true), (.distantFuture, false)] {
+      var queue = HookQueue()
+      for one in [doubtful, event("web", .gained, "back", path)] { queue.add(one, now: now) }
+      #expect(queue.isEmpty == cancels)
+    }
+    runner.post(doubtful)
     runner.stop()
     #expect(written() == ["doubtful"])
   }
