@@ -15,7 +15,7 @@ from features.steering.scenes import Make, assert_kept
 from lab import Agent, wait_until
 from lab.agent import keygen
 from lab.routed import frozen, processes
-from lab.steered import SOURCES4, SOURCES6, TUNNEL_PORT, Flow, close, lost, members_of
+from lab.steered import SOURCES4, SOURCES6, TUNNEL_PORT, Flow, close, lost, members_of, ready_members
 from support.older_builds import OLDER_COMMIT, built
 
 NETWORKS = ["bridged", "bird"]
@@ -194,8 +194,11 @@ def test_no_move_goes_to_either_end_of_a_broken_link(steered: Make) -> None:
     ends[0].host.run("nft", f"insert rule inet lab input ip saddr {ends[1].host.address} udp dport {TUNNEL_PORT} drop")
     wait_until(lambda: holder.afloat("status").returncode == 1, 30, "a warning")
     time.sleep(2)  # for the other end's report
+    # One end gives up its share, which makes it ineligible.
+    ready = wait_until(lambda: len(found := ready_members(holder)) == 2 and found, 30, "one end without a share")
     for end in ends:
-        assert "would reset" in holder.afloat("move", "web", end.name).stderr
+        assert ("would reset" if end.name in ready else "is not eligible") in holder.afloat("move", "web", end.name).stderr
+    assert lab.holder() is holder
 
 
 def test_an_older_member_is_avoided(steered: Make) -> None:
