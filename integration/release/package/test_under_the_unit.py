@@ -1,10 +1,12 @@
 """Every command and every kind of hook under the package's unit, and the ways back from a file with errors."""
 
 import json
+import subprocess
 
 import pytest
 
 from lab import Machine, wait_until
+from lab.agent import executables
 from lab.package import dependencies
 
 FILE = "/etc/afloat/afloat.yaml"
@@ -23,7 +25,7 @@ vips:
 services:
   job: {run: {check: /usr/local/bin/job, promote: /usr/local/bin/job, demote: /usr/local/bin/job}}
 listeners:
-  web: {bind: ["*:80"], pool: app, routes: [{name: page, match: {path: /page}, pool: app}]}
+  web: {bind: ["*:80"], pool: app, routes: [{name: page, match: {path: /page}, pool: app, cache: yes}]}
 pools:
   app: {servers: {s1: "127.0.0.1:8080", s2: "127.0.0.1:8081"}, check: none}
   next: {servers: {s1: "127.0.0.1:8082"}, check: none}
@@ -41,6 +43,7 @@ COMMANDS = [
     "status", "members", "vips", "services", "pools", "listeners", "certificates", "explain vip web", "alerts test", "top --once",
     "events", "drain n2", "undrain n2 --rebalance", "move web n3", "pause job", "resume job", "server app/s1 drain",
     "server app/s1 ready", "switch page next", "reload", "reload --all", "config list", "config show", "invite --label app", "check",
+    "cache", "cache purge", "drill web --watch 1s", "risk-table",
     "keygen", "version", "agent --check", "import --help", "init --help", "apply --watch 1s", "invite --member", "key rotate",
 ]
 ELSEWHERE = {"join", "leave", "forget", "label", "adopt", "service", "recover", "dns", "cloud", "bgp", "direct", "help"}
@@ -145,7 +148,10 @@ def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(stage, package):
     own.run("ufw", "allow", "80/tcp")
     assert "drops" not in own.run("afloat", "doctor", "--for", "1s", check=False).stdout
 
-    names = {one["commandName"] for one in json.loads(own.run("afloat", "--experimental-dump-help").stdout)["command"]["subcommands"]}
+
+def test_every_command_is_listed():
+    described = json.loads(subprocess.check_output([f"{executables()}/afloat", "--experimental-dump-help"]))
+    names = {one["commandName"] for one in described["command"]["subcommands"]}
     assert names == {command.split()[0] for command in COMMANDS} | {"rolling", "doctor"} | ELSEWHERE
 
 
