@@ -10,11 +10,9 @@ extension DataCopy {
 
   /// - Parameter fork: nil if unknown; then the newest segments stay.
   func keepDivergedWAL(from fork: UInt64?) throws(HookEnd) {
-    let size = cluster.wal.segmentSize
-    let written = cluster.wal.segments.filter { cluster.wal.page(at: $0.start(size: size), in: $0, size: size) != nil }
-    let most = Int(max(1, Self.divergedLimit / size))
-    let tail =
-      fork.map { fork in written.filter { $0.start(size: size) + size > fork }.prefix(most) } ?? written.suffix(most)
+    let written: [Segment] = cluster.wal.writtenSegments(from: fork ?? 0)
+    let most: Int = Int(max(1, Self.divergedLimit / cluster.wal.segmentSize))
+    let tail: ArraySlice<Segment> = fork == nil ? written.suffix(most) : written.prefix(most)
     guard let last = tail.last else { return }
     // The name is the same for a second attempt on the same data.
     let changedAt = Files.status(of: "\(cluster.wal.path)/\(last.name)")?.st_mtim.tv_sec ?? 0

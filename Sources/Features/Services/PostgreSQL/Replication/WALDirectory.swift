@@ -105,6 +105,19 @@ struct WALDirectory: Sendable {
       ? segment : nil
   }
 
+  /// The segments with WAL from `position` on. Each promotion leaves another file of the current segment behind, which counts only
+  /// if its WAL reaches the page of `position`.
+  func writtenSegments(from position: UInt64) -> [Segment] {
+    let (history, size): (TimelineHistory, UInt64) = (history, segmentSize)
+    let firstPage: UInt64 = position / Self.pageSize * Self.pageSize
+    return segments.filter { segment in
+      let start: UInt64 = segment.start(size: size)
+      guard start + size > position else { return false }
+      return page(at: max(start, firstPage), in: segment, size: size) != nil
+        || history.needs(segment, size: size) && page(at: start, in: segment, size: size) != nil
+    }
+  }
+
   static func historyFile(of timeline: UInt32) -> String { UInt64(timeline).hexadecimal(digits: 8) + ".history" }
 
   /// Each page begins with its own position, so a recycled file gives nil.
