@@ -49,7 +49,7 @@ def test_a_former_leader_is_rewound_over_tls(agency: Agency) -> None:
     agency.heal()
     assert agency.calm() == (other, leader)
     assert agency.sql(leader, "select count(*) from orders where number = -1") == "0"
-    assert data.stat().st_ino == before
+    assert data.stat().st_ino == before, agency.machine(leader).run("journalctl", "-u", "afloat", "-g", "event=service_").stdout
 
 
 def test_a_cut_between_the_sites_alone_moves_nothing(agency: Agency) -> None:

@@ -144,6 +144,34 @@ def test_a_rewind_replays_from_wal_that_only_the_former_leader_has(stage):
     assert untouched.copied_anew() == []
 
 
+def test_a_rewind_outlasts_its_idle_connection_and_saves_only_its_own_wal(stage):
+    system = Operated(stage)
+    old = system.ready_for_work()
+    for _ in range(3):
+        old.run("afloat", "move", "db", system.others(old)[0].name)
+        old = system.wait_until_ok()
+    untouched = UntouchedTable(system, old)
+    # The fork must lie beyond the WAL page of the last promotion.
+    system.write(1000)
+    # After the real program, the leader ends this node's sessions.
+    program = old.path("/usr/lib/postgresql/15/bin/pg_rewind")
+    program.rename(f"{program}.real")
+    sessions = "pg_stat_activity where application_name = 'afloat' and client_addr = inet_client_addr()"
+    program.write_text(f'#!/bin/sh -e\n"$0.real" "$@"\n'
+                       f'psql "${{3#*=}}" -tAc "select pg_terminate_backend(pid) from {sessions}" >> /var/lib/postgresql/ended\n')
+    program.chmod(0o755)
+    system.lan.silence(old.host)
+    system.sql(old, "set synchronous_commit = local; insert into judged values (-1)")
+    segment = system.sql(old, "select pg_walfile_name(pg_current_wal_lsn())")
+    wait_until(lambda: system.holder() in system.others(old), 30, "another leader", every=0.2)
+    system.lan.restore(old.host)
+    system.wait_for_rows(1000)
+    system.wait_until_ok()
+    assert "t" in old.path("/var/lib/postgresql/ended").read_text().split()
+    assert untouched.copied_anew() == []
+    assert [file.name for file in old.path("/var/lib/postgresql/afloat/15-main/diverged").glob("*/*")] == [segment]
+
+
 def test_disks_that_fill_together_leave_a_leader(stage):
     system = Operated(stage)
     leader = system.ready_for_work()

@@ -1,9 +1,8 @@
 // Which files of pg_wal are saved before a rewind or a full copy.
 
 import Foundation
+import PostgreSQL
 import Testing
-
-@testable import PostgreSQL
 
 @Suite final class `The WAL after a fork` {
   private let wal = WALDirectory(path: FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString)
@@ -44,11 +43,17 @@ import Testing
     #expect(files(from: 0x400000) == ["3/4"])
   }
 
+  @Test(arguments: [0x308100, 0x308200] as [UInt64]) func `includes a timeline that ended in its page`(fork: UInt64) {
+    #expect(files(from: fork) == ["2/3", "3/3", "3/4"])
+  }
+
   @Test func `is all written WAL if the fork is unknown`() {
     #expect(files(from: 0) == ["1/2", "1/3", "2/3", "3/3", "3/4"])
   }
 
-  @Test func `includes a segment that was switched before the fork`() {
+  @Test func `includes a segment that was switched before the fork`() throws {
+    try write("1/2", 0x200000..<0x202000)
+    #expect(files(from: 0x210010).first == "1/2")
     #expect(files(from: 0x330010) == ["3/3", "3/4"])
   }
 
@@ -58,6 +63,8 @@ import Testing
   }
 
   @Test func `is not hidden by the unfinished file of a later timeline`() throws {
+    try "1\t0/304100\tx\n2\t0/308100\tx\n3\t0/310010\tx\n".write(
+      toFile: wal.path + "/00000004.history", atomically: false, encoding: .utf8)
     try write("4/3", 0x300000..<0x302000)
     #expect(files(from: 0x310010) == ["3/3", "4/3", "3/4"])
   }

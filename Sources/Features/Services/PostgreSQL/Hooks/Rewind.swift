@@ -17,11 +17,24 @@ extension DataCopy {
   /// Rewound or copied data may replay this long before it asks the leader for WAL.
   static let replayTimeout = TimeSpan.seconds(3600)
 
+  /// `pg_rewind` connects only once. Members on a slow link can miss the usual limit, which is made for failovers.
+  private static let sourceOptions: String = "dbname=postgres connect_timeout=10 options=-cidle_session_timeout=0"
+  private static let connectionAttempts: Int = 3
+
+  /// One failed connection does not prove that the leader is gone.
+  private func retrying(_ connect: () throws(HookEnd) -> Void) throws(HookEnd) {
+    for _ in 1..<Self.connectionAttempts {
+      if (try? connect()) != nil { return }
+      Threads.sleep(.milliseconds(500))
+    }
+    try connect()
+  }
+
   /// Clients often use up a new leader's connections for a while.
   private func waitForOrdinaryConnection(to peer: Peer) throws(HookEnd) {
     let deadline = Clock.monotonic + Self.connectionTimeout
     while (try? Connection(peer.ordinaryKeywords)) == nil, Clock.monotonic < deadline {
-      _ = try peer.connect()
+      try retrying { () throws(HookEnd) in _ = try peer.connect() }
       Threads.sleep(.milliseconds(500))
     }
   }
@@ -29,6 +42,7 @@ extension DataCopy {
   /// True if the copy follows the leader afterwards. Otherwise an event has the reason.
   func rewind(_ here: History, at fork: UInt64, to peer: Peer, _ leader: Connection) -> Bool {
     do throws(HookEnd) {
+      let start: String = try ServerState(leader).start
       // The leader's control file names its new timeline only after a checkpoint.
       try leader.ask("checkpoint")
       guard try RemoteWAL(leader, from: fork).hasSegments else {
@@ -42,7 +56,7 @@ extension DataCopy {
       try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
       let arguments = [
         "--target-pgdata=\(cluster.data)", "--no-ensure-shutdown",
-        "--source-server=\(cluster.access(to: peer, as: "afloat-copy")) dbname=postgres options=-cidle_session_timeout=0",
+        "--source-server=\(cluster.access(to: peer, as: "afloat-copy")) \(Self.sourceOptions)",
       ]
       try checkpointOnLastTimeline()
       try cluster.runTool("pg_rewind", arguments + ["--dry-run"])
@@ -61,7 +75,7 @@ extension DataCopy {
       if let own { try cluster.write(cluster.settingsFiles.automaticFile, own, mode: 0o600, isTheirs: true) }
       cluster.archive.forgetArchiveBacklog()
       try cluster.settingsFiles.setSource(peer)
-      try replay(from: leader, of: peer)
+      try replay(from: leader, of: peer, comparedAt: start)
       try cluster.remove([tornMark])
       // `pg_rewind` also ends well where it sees nothing to do.
       guard try ServerState(cluster.connect()).marks.stretches.last != here.stretches.last else {
@@ -133,17 +147,23 @@ extension DataCopy {
   }
 
   /// The server answers once it has replayed up to the end of the rewind. It may take long, as long as it is on its way there.
-  private func replay(from leader: Connection, of peer: Peer) throws(HookEnd) {
-    // The connection is the one of the comparison, so it still leads to the same process. No `follow` renews a permit meanwhile.
+  private func replay(from leader: Connection, of peer: Peer, comparedAt start: String) throws(HookEnd) {
+    // No `follow` renews a permit meanwhile. A leader loses its role only with its process.
     func permitStream() throws(HookEnd) {
-      try cluster.permitStream(from: peer, start: ServerState(leader).start, within: Self.replayTimeout)
+      if (try? ServerState(leader)) != nil {
+        return try cluster.permitStream(from: peer, start: start, within: Self.replayTimeout)
+      }
+      // The connection of the comparison was idle throughout the rewind, which may have congested the link.
+      try retrying { () throws(HookEnd) in
+        try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
+      }
     }
     try permitStream()
     do throws(HookEnd) { return try cluster.process.startFollowing() } catch {
       if cluster.postmaster == nil { throw error }
     }
     let deadline = Clock.monotonic + Self.replayTimeout
-    while cluster.postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
+    while cluster.postmaster != nil, Clock.monotonic < deadline {
       try permitStream()
       if (try? cluster.process.waitForAnswer()) != nil { return }
     }

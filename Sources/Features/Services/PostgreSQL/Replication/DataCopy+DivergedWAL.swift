@@ -37,7 +37,8 @@ extension DataCopy {
     let needed = UInt64(Files.status(of: path)?.st_size ?? 0) + ServerProcess.leastRoom
     guard Files.freeBytes(in: cluster.store) ?? .max >= needed else {
       throw .notHere(
-        "\(cluster.store) has too little free space to back up this node's diverged WAL, so the local data is left unchanged"
+        "\(cluster.store) has too little free space to back up this node's WAL, so the local data is left unchanged: "
+          + "free up space, or delete any old directories in \(cluster.store)/diverged"
       )
     }
     try cluster.runOnFiles("dd", ["if=\(path)", "of=\(copy).new", "bs=1M", "conv=fsync", "status=none"])

@@ -4,9 +4,9 @@ internal import Glibc
 internal import Kernel
 
 /// The name of a segment.
-struct Segment: Comparable, Sendable {
-  let name: String
-  let timeline: UInt32
+package struct Segment: Comparable, Sendable {
+  package let name: String
+  package let timeline: UInt32
   private let high: UInt64
   private let low: UInt64
 
@@ -27,7 +27,7 @@ struct Segment: Comparable, Sendable {
     (position >> 32).hexadecimal(digits: 8) + ((position & 0xffff_ffff) / size).hexadecimal(digits: 8)
   }
 
-  static func < (left: Segment, right: Segment) -> Bool {
+  package static func < (left: Segment, right: Segment) -> Bool {
     (left.high, left.low, left.timeline) < (right.high, right.low, right.timeline)
   }
 }
@@ -71,10 +71,12 @@ struct TimelineHistory: Equatable {
   }
 }
 
-struct WALDirectory: Sendable {
+package struct WALDirectory: Sendable {
   static let pageSize: UInt64 = 8192
 
-  let path: String
+  package let path: String
+
+  package init(path: String) { self.path = path }
 
   /// In order. Recycled files, which wait under future names, are among them.
   var segments: [Segment] { Files.entries(of: path).filter { $0.utf8.count == 24 }.compactMap { Segment($0) }.sorted() }
@@ -106,8 +108,8 @@ struct WALDirectory: Sendable {
   }
 
   /// The segments with WAL from `position` on. Each promotion leaves another file of the current segment behind, which counts only
-  /// if its WAL reaches the page of `position`.
-  func writtenSegments(from position: UInt64) -> [Segment] {
+  /// if its WAL reaches the page of `position`. The file that a recovery reads also counts if a segment switch ended it earlier.
+  package func writtenSegments(from position: UInt64) -> [Segment] {
     let (history, size): (TimelineHistory, UInt64) = (history, segmentSize)
     let firstPage: UInt64 = position / Self.pageSize * Self.pageSize
     return segments.filter { segment in
