@@ -63,7 +63,7 @@ sim: packages-for-build packages-for-runner  ## simulate over many seeds: make s
 fuzz: packages-for-build packages-for-runner  ## run every fuzzer for a while: make fuzz SECONDS=120 AREA=http
 	@$(RUN) fuzz $(AREAS) --seconds $(or $(SECONDS_EACH),$(SECONDS),120)
 
-prove: packages-for-test packages-for-guest packages-for-platforms  ## the long proofs of AREA=, within 90 minutes; without it those of all areas, for hours
+prove: packages-for-test packages-for-guest packages-for-platforms  ## the long proofs of AREA=, or without it those of all areas; they can take hours
 	@$(RUN) prove $(AREAS)
 
 judge: packages-for-judge build  ## every fault on every set-up, or CELLS="three */mtu"; ARGS=--help explains the marks and options
