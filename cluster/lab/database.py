@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from .agent import wait_until
-from .machines import Machine, release
+from .machines import Machine, _layer, _run, release
 from .volumes import Volume
 
 VIP = "192.0.2.100"
@@ -39,6 +39,20 @@ def at_once(work: Callable[[Machine], Any], machines: Iterable[Machine]) -> list
         return list(pool.map(work, machines))
 
 
+def fill_cluster(machine: Machine) -> None:
+    """Puts the data of a new cluster `main` on the machine's empty disk.
+
+    initdb runs once for each machine's name, so the machines of one lab have different system identifiers.
+    """
+    def create(layer: Path) -> None:
+        machine.run("pg_createcluster", VERSION, "new", "--datadir=/var/tmp/new/main", "--", "--no-sync", timeout=300)
+        _run("cp", "-a", str(machine.path("/var/tmp/new")), str(layer / VERSION))
+        machine.run("pg_dropcluster", VERSION, "new")
+
+    _run("cp", "-a", str(_layer("cluster", [machine.name], create) / VERSION), str(machine.path(DATA)))
+    machine.run("sh", "-ec", f"chown -R postgres:postgres {DATA}; sync --file-system {DATA}")
+
+
 class System(ABC):
     """The system under test, on the nodes of a lab."""
 
@@ -48,10 +62,10 @@ class System(ABC):
     # Not a link: the lab would follow one into its own file system.
     wal_directory = f"{DATA}/{VERSION}/main/pg_wal"
 
-    def __init__(self, lan: Any) -> None:
+    def __init__(self, lan: Any, afloat: Path | None = None) -> None:
         self.lan = lan
         self.machines = [
-            Machine(host, [*PACKAGES, *self.packages], [Volume(Path(host.directory) / "data.img", DATA)]) for host in lan.nodes]
+            Machine(host, [*PACKAGES, *self.packages], [Volume(Path(host.directory) / "data.img", DATA)], afloat) for host in lan.nodes]
 
     def __getitem__(self, name: str) -> Machine:
         return next(machine for machine in self.machines if machine.name == name)

@@ -18,12 +18,13 @@ import signal
 import subprocess
 import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 
 from . import groups
 from .crashes import assert_no_crash
 from .lan import Host
+from .package import KEPT_SECONDS, dependencies
 from .volumes import Volume
 
 CACHE = Path(os.environ.get("AFLOAT_LAB_CACHE", "/var/cache/afloat-lab"))
@@ -103,6 +104,13 @@ rm -r $root/usr/sbin/policy-rc.d $root/var/lib/apt/lists
 """
 
 
+INSTALL_AFLOAT = """
+mount -t proc proc $root/proc
+cp "$1" $root/root/afloat.deb
+chroot $root dpkg --force-unsafe-io --install /root/afloat.deb
+"""
+
+
 def _install_base(folder: Path) -> None:
     # Its mounts below the folder end with it, also when it is killed.
     _run("unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", "--dpkgopt=force-unsafe-io",
@@ -111,7 +119,7 @@ def _install_base(folder: Path) -> None:
     (folder / "var/log/journal").mkdir(exist_ok=True)  # logs outlast a reboot
 
 
-def root_layers(packages: Sequence[str] = ()) -> list[Path]:
+def root_layers(packages: Collection[str] = ()) -> list[Path]:
     """The shared root file system with these Debian packages, as layers with the topmost first. Made where missing."""
     base = _layer("debian", BASE, _install_base)
     if not packages:
@@ -119,6 +127,23 @@ def root_layers(packages: Sequence[str] = ()) -> list[Path]:
     wanted = sorted(packages)
     added = _layer("packages", [*BASE, *wanted], lambda folder: _run(*_overlay([base], folder, INSTALL), *wanted))
     return [added / "changes", base]
+
+
+def layers_with_afloat(package: Path, packages: Sequence[str] = ()) -> list[Path]:
+    """`root_layers` with this package of Afloat installed, and its file in /root/afloat.deb."""
+    below = root_layers({*dependencies(package), *packages})
+
+    def fill(layer: Path) -> None:
+        # Every build of the programs makes new layers.
+        for used in CACHE.glob("afloat-*/used"):
+            with contextlib.suppress(FileNotFoundError):
+                if time.time() - used.stat().st_mtime > KEPT_SECONDS:
+                    shutil.rmtree(used.parent.rename(layer / "outdated"))
+        _run(*_overlay(below, layer, INSTALL_AFLOAT), str(package.resolve()))
+
+    layer = _layer("afloat", [hashlib.sha256(package.read_bytes()).hexdigest(), *map(str, below)], fill)
+    (layer / "used").touch()
+    return [layer / "changes", *below]
 
 
 def _init_below(pid: int) -> int:
@@ -132,18 +157,19 @@ def _init_below(pid: int) -> int:
 
 
 class Machine:
-    """A Debian machine on a host of the lab. `packages` are installed on it from the start. `volumes` are further disks.
+    """A Debian machine on a host of the lab. `packages` are installed on it from the start, and so is the package file `afloat`.
+    `volumes` are further disks.
 
     `shared` maps directories of the machine to directories of the lab, which are mounted from the next boot on, like a file server's.
     """
 
-    def __init__(self, host: Host, packages: Sequence[str] = (), volumes: Sequence[Volume] = ()) -> None:
+    def __init__(self, host: Host, packages: Sequence[str] = (), volumes: Sequence[Volume] = (), afloat: Path | None = None) -> None:
         self.host = host
         self.volumes = volumes
         self.shared: dict[str, Path] = {}
         self.name: str = host.name
         self._id: str = host.namespace
-        self._layers = root_layers(packages)
+        self._layers = layers_with_afloat(afloat, packages) if afloat else root_layers(packages)
         self._disk = Path(host.directory) / "disk"
         self._process: subprocess.Popen[bytes] | None = None
         self._init = 0
@@ -175,9 +201,11 @@ class Machine:
                 start_new_session=True)
         self.host.processes.append(self._process)
         deadline = time.monotonic() + BOOT_TIMEOUT
+        # The command fails at once until systemd listens.
+        ask = ("timeout", "5", "systemctl", "is-system-running", "--wait")
         while time.monotonic() < deadline and self._process.poll() is None:
             self._init = _init_below(self._process.pid)
-            if self._init and self.run("systemctl", "is-system-running", check=False).stdout.strip() in ("running", "degraded"):
+            if self._init and self.run(*ask, check=False).stdout.strip() in ("running", "degraded"):
                 return self
             time.sleep(0.05)
         raise RuntimeError(f"{self.name} did not boot:\n{self.console()[-2000:]}")

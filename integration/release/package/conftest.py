@@ -25,17 +25,16 @@ def next_package():
 
 @pytest.fixture
 def machines(stage, package):
-    """Boots machines that have what the package depends on and `packages`, all at once, with the package's file in /root."""
-    needed = dependencies(package)
+    """Boots machines with Afloat and `packages`, all at once. Without `install` they have only its dependencies, and its file in /root."""
 
     def start(count=1, install=True, packages=(), **options):
         lan = stage.lan(nodes=count, **options)
 
         def boot(host):
-            machine = Machine(host, [*needed, *packages]).boot()
-            (machine.path("/root") / "afloat.deb").write_bytes(package.read_bytes())
             if install:
-                machine.run("apt-get", "install", "-y", "/root/afloat.deb")
+                return Machine(host, packages, afloat=package).boot()
+            machine = Machine(host, [*dependencies(package), *packages]).boot()
+            (machine.path("/root") / "afloat.deb").write_bytes(package.read_bytes())
             return machine
 
         with ThreadPoolExecutor() as pool:

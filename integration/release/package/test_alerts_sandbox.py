@@ -2,8 +2,7 @@
 
 import pytest
 
-from lab import Machine, wait_until
-from lab.package import dependencies
+from lab import wait_until
 
 CONFIGURATION = """
 listeners: {web: {bind: ["*:80"], pool: app}}
@@ -16,10 +15,8 @@ alerts:
 
 
 @pytest.mark.slow
-def test_a_test_alert_arrives_in_mailboxes_and_in_the_journal(stage, package):
-    machine = Machine(stage.lan(nodes=1).nodes[0], [*dependencies(package), "exim4-daemon-light"]).boot()
-    machine.path("/root/afloat.deb").write_bytes(package.read_bytes())
-    machine.run("apt-get", "install", "-y", "/root/afloat.deb")
+def test_a_test_alert_arrives_in_mailboxes_and_in_the_journal(machines):
+    (machine,) = machines(packages=["exim4-daemon-light"])
     machine.path("/etc/afloat/afloat.yaml").write_text(CONFIGURATION)
     machine.run("sh", "-ec", "useradd -m anna; useradd -m bert; systemctl start afloat")
     machine.run("afloat", "alerts", "test")

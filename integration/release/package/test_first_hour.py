@@ -3,12 +3,10 @@
 import json
 import re
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lab import Backend, Machine, pki, wait_until
-from lab.package import dependencies
+from lab import Backend, pki, wait_until
 from support import ROOT
 
 FIVE_COMMANDS_SECONDS = 60
@@ -61,15 +59,8 @@ def test_the_tutorial_works_as_written(machines):
     assert "connected to n1" in shell(nodes["n3"], invitation)
 
 
-def test_the_third_join_starts_the_database(stage, package):
-    def boot(host):
-        machine = Machine(host, [*dependencies(package), "postgresql"]).boot()
-        machine.path("/root/afloat.deb").write_bytes(package.read_bytes())
-        machine.run("apt-get", "install", "-y", "/root/afloat.deb")
-        return machine
-
-    with ThreadPoolExecutor() as pool:
-        first, second, witness = pool.map(boot, stage.lan(nodes=3).nodes)
+def test_the_third_join_starts_the_database(machines):
+    first, second, witness = machines(3, packages=["postgresql"])
     shell(first, "runuser -u postgres -- psql -c 'create table kept as select 7 as number'")
     shell(first, "afloat init --vip 192.0.2.101 --postgresql")
     shell(second, shell(first, "afloat invite --member"))

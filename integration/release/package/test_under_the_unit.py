@@ -5,9 +5,8 @@ import subprocess
 
 import pytest
 
-from lab import Machine, wait_until
+from lab import wait_until
 from lab.agent import executables
-from lab.package import dependencies
 
 FILE = "/etc/afloat/afloat.yaml"
 SITE = 'listeners: {web: {bind: ["*:80"], %s: [{match: {path: /}, respond: {body: %s}}]}}\n'
@@ -101,12 +100,10 @@ def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(mac
 
 
 @pytest.mark.slow
-def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(stage, package):
-    everyone = [Machine(host, [*dependencies(package), "ufw"]).boot() for host in stage.lan(nodes=3).nodes]
+def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(machines):
+    everyone = machines(3, packages=["ufw"])
     own, keys = everyone[0], {}
     for machine in everyone:
-        machine.path("/root/afloat.deb").write_bytes(package.read_bytes())
-        machine.run("dpkg", "-i", "/root/afloat.deb")
         keys = keys or {name: machine.run("afloat", "keygen").stdout for name in ("cluster.key", "apply.key")}
         for name, key in keys.items():
             machine.run("sh", "-c", f"umask 077; cat > /etc/afloat/{name}", stdin=key)

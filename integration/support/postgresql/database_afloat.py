@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from lab import Machine
-from lab.database import JUDGE_MAY_CONNECT, VIP, System, at_once
-from lab.package import build_package, dependencies
+from lab.database import JUDGE_MAY_CONNECT, VIP, System, at_once, fill_cluster
+from lab.package import build_package
 
 CONFIGURATION = """
 cluster:
@@ -42,8 +42,7 @@ class Afloat(System):
     notices_within = 5.0
 
     def __init__(self, lan: Any, profile: str = "lan", witness: str = "") -> None:
-        self.packages = (*self.packages, *dependencies(package()))
-        super().__init__(lan)
+        super().__init__(lan, package())
         self.profile = profile
         self.witness = witness
 
@@ -52,8 +51,8 @@ class Afloat(System):
         self.launch()
 
     def install(self) -> None:
-        """Package and configuration on every machine, with a new database each. Nothing runs yet but these databases."""
-        at_once(self._install, self.machines)
+        """The configuration and a new database on every machine. Nothing runs yet."""
+        at_once(self._create_database, self.machines)
         key = self.machines[0].run("afloat", "keygen").stdout
         members = ", ".join(
             f"{one.name}: {{address: {one.host.address}, role: {'witness' if one.name == self.witness else 'voter'}}}"
@@ -67,12 +66,8 @@ class Afloat(System):
         at_once(lambda machine: machine.run("systemctl", "start", "afloat"), self.machines)
 
     @staticmethod
-    def _install(machine: Machine) -> None:
-        (machine.path("/root") / "afloat.deb").write_bytes(package().read_bytes())
-        machine.run("apt-get", "install", "-y", "/root/afloat.deb", timeout=300)
-        # The disk for the data is new.
-        machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
-        machine.run("pg_createcluster", "15", "main", timeout=300)
+    def _create_database(machine: Machine) -> None:
+        fill_cluster(machine)
         with open(machine.path("/etc/postgresql/15/main/pg_hba.conf"), "a", encoding="utf-8") as rules:
             rules.write(f"{JUDGE_MAY_CONNECT}\n")
 

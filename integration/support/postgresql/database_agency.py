@@ -16,10 +16,9 @@ import psycopg2
 
 from lab import Machine, invariant, wait_until
 from lab.agent import keygen
-from lab.database import DATA, PACKAGES, at_once
+from lab.database import DATA, PACKAGES, at_once, fill_cluster
 from lab.lan import enter
 from lab.name_servers import Resolver, values
-from lab.package import dependencies
 from lab.site_web import PORT, fetch
 from lab.sites import Site, SiteLab
 from lab.volumes import Volume
@@ -133,18 +132,15 @@ class Agency(SiteLab):
         self.acknowledged: dict[int, float] = {}
 
     def open(self) -> None:
-        packages = [*PACKAGES, *dependencies(package())]
         files = {"cluster.key": keygen(), "sites.key": self.key, "apply.key": keygen(), "afloat.yaml": CONFIGURATION}
-        self.machines = [Machine(host, packages, [Volume(Path(host.directory) / "data.img", DATA)]) for host in self.member_hosts]
+        self.machines = [Machine(host, PACKAGES, [Volume(Path(host.directory) / "data.img", DATA)], package()) for host in self.member_hosts]
 
         def install(machine: Machine) -> None:
             machine.boot()
-            machine.path("/root/afloat.deb").write_bytes(package().read_bytes())
-            machine.run("dpkg", "-i", "/root/afloat.deb", timeout=300)
-            machine.run("chown", "postgres:postgres", DATA)
-            machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
-            if machine.name != "witness":
-                machine.run("pg_createcluster", "15", "main", timeout=300)
+            if machine.name == "witness":
+                machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
+            else:
+                fill_cluster(machine)
             for name, text in files.items():
                 machine.run("sh", "-c", f"umask 077; cat > /etc/afloat/{name}", stdin=text)
 

@@ -15,7 +15,7 @@ from typing import Any
 from lab import Machine, Volume, wait_until
 from lab.database import DATA, JUDGE_MAY_CONNECT, NETWORK, TABLE, VERSION, VIP, at_once
 from support.postgresql import database_archive
-from support.postgresql.database_afloat import Afloat, package
+from support.postgresql.database_afloat import Afloat
 from support.postgresql.database_archive import REPOSITORY, SEGMENT_MEGABYTES, Archive, pgbackrest
 
 MEMBERS = 3
@@ -106,10 +106,7 @@ class LivedIn(Afloat):
             machine.path(FILE).write_text(CONFIGURATION.format(profile=self.profile, members=members) + self._service())
 
     def equip(self, machine: Machine) -> None:
-        """The package and an empty cluster, on a machine that has booted."""
-        if not machine.path("/usr/bin/afloat").exists():
-            machine.path("/root/afloat.deb").write_bytes(package().read_bytes())
-            machine.run("dpkg", "--install", "/root/afloat.deb", timeout=300)
+        """An empty cluster, on a machine that has booted."""
         machine.run("pg_dropcluster", "--stop", VERSION, "main", check=False)
         machine.run("rm", "-rf", ETC, WAL, TABLESPACE)
         machine.run("install", "-d", "-o", "postgres", "-g", "postgres", DATA, REPOSITORY, "/srv/wal", "/srv/space")

@@ -8,8 +8,8 @@ from typing import Any
 
 from lab import Machine, wait_until
 from lab.database import JUDGE_MAY_CONNECT, PACKAGES, at_once
-from lab.machines import root_layers
-from support.postgresql.database_afloat import Afloat
+from lab.machines import layers_with_afloat
+from support.postgresql.database_afloat import Afloat, package
 from support.postgresql.database_versions import major_version_layer
 
 CONFIGURATION = "/etc/afloat/afloat.yaml"
@@ -25,7 +25,7 @@ class Upgradable(Afloat):
         self.all_packages = sorted({*PACKAGES, *self.packages, *packages})
         newer = [major_version_layer(one) for one in sorted({version, *beside} - {15})]
         for machine in self.machines:
-            machine._layers = [*newer, *root_layers(self.all_packages)]
+            machine._layers = [*newer, *layers_with_afloat(package(), self.all_packages)]
 
     def install(self) -> None:
         super().install()
