@@ -20,13 +20,14 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable clean test-upgrade prove judge run
+.PHONY: help dependencies build debug check areas costs test unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable clean test-upgrade prove judge run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# Installs the missing Debian packages of one purpose, as root.
+# Checks the host for one purpose, and installs its missing Debian packages, as root.
 packages-for-%:
+	@cluster/lab/check-host $*
 	@cluster/lab/install-dependencies $*
 
 dependencies:  ## install the Debian packages of all targets now; each target installs its own anyway
@@ -47,6 +48,9 @@ areas: packages-for-runner  ## list the areas
 
 test: packages-for-test  ## all areas without their slow tests, or AREA= with them, on the release build: unit, simulations, short fuzzing, integration
 	@$(RUN) test $(AREAS) -- $(ARGS)
+
+costs:  ## make the times of the last whole `make test` the ones by which jobs are scheduled
+	cp .build/results/costs.txt integration/costs.txt
 
 unit: packages-for-build packages-for-runner  ## the unit tests alone
 	@$(RUN) unit $(AREAS)

@@ -12,7 +12,7 @@ from lab import Backend, Cluster, Lan, executables, sweep
 from lab.agent import available
 from lab.crashes import assert_no_crash
 from lab.violation import is_violation
-from runner.jobs import VIOLATION
+from runner.jobs import MARKED_LOADS, VIOLATION
 from support.proxy import lone_balancer
 
 # At the default heartbeat, a host that stalls for 35 ms moves a VIP. So tests that share the machine get a slower one.
@@ -73,7 +73,7 @@ class Stage:
         """Agents on `nodes` hosts, in front of nginx on `backends` hosts; waits until the VIP is held and served, and
         others may take it."""
         has_own_timing = self.is_of_election and "dead_after" in options.get("cluster", {})
-        if not self.item.get_closest_marker("alone") and not has_own_timing:
+        if not any(map(self.item.get_closest_marker, MARKED_LOADS)) and not has_own_timing:
             options.setdefault("heartbeat", ELECTION_HEARTBEAT if self.is_of_election else CALM_HEARTBEAT)
         lan = self.lan(nodes=nodes, backends=backends, clients=clients, ipv6=ipv6, second=second)
         cluster = Cluster(lan, backends=self.backends(lan), **options)

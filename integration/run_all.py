@@ -13,9 +13,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from runner import RESULTS, ROOT, areas, changes, plan, report, scheduler, second_try
+from runner import RESULTS, ROOT, areas, changes, costs, plan, report, scheduler, second_try
 from runner.areas import Area, UsageError
 from runner.jobs import Job, Load
+from runner.progress import Progress
 
 # Seconds for each fuzzer.
 SHORT_FUZZING, LONG_FUZZING = 10, 120
@@ -137,13 +138,16 @@ def main(words: Sequence[str]) -> int:
     if "AFLOAT_BIN" in os.environ:
         print(f"AFLOAT_BIN is set, so tests of the release build run the programs in {os.environ['AFLOAT_BIN']}")
     RESULTS.mkdir(parents=True, exist_ok=True)
-    print(f"running {len(jobs)} jobs, starting with {jobs[0].name}; their logs are in {RESULTS.relative_to(ROOT)}", flush=True)
+    print(f"running {len(jobs)} jobs; their logs are in {RESULTS.relative_to(ROOT)}", flush=True)
     run = partial(scheduler.run, directory=RESULTS, on_end=partial(report.print_end, directory=RESULTS))
-    outcomes = run(jobs)
+    runs_whole_areas = options.command in ("check", "test", "integration") and not options.pytest
+    outcomes = run(jobs, observe=Progress(jobs) if runs_whole_areas else None)
+    if skips_slow_tests(options) and not options.pytest:
+        costs.write(RESULTS / costs.TABLE.name, outcomes)
     # Arguments such as -x may have kept other tests from running, which a second try would hide.
     flaky = [] if options.pytest else second_try.repeat_failures(outcomes, run)
     report.print_times(outcomes)
-    if options.command in ("check", "test", "integration") and not options.pytest:
+    if runs_whole_areas:
         report.print_left_out(areas.left_to_proofs(chosen) | (areas.slow_tests(chosen) if skips_slow_tests(options) else {}))
     return report.print_verdict(outcomes, flaky)
 

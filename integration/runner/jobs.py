@@ -9,16 +9,34 @@ from pathlib import Path
 
 
 class Load(enum.Enum):
-    """What a job needs of the machine. Jobs start in this order, except that one busy job goes ahead."""
+    """What a job needs of the machine. Jobs start in this order."""
 
     # It only computes, at idle priority, so it takes the time that the others leave.
     BACKGROUND = enum.auto()
-    # It mostly waits for timers.
-    WAITING = enum.auto()
-    # It keeps a processor busy, and must not be starved.
-    BUSY = enum.auto()
-    # A stall of 30 ms fails it, or it needs all processors. A virtual machine stalls most often when all its cores are busy.
+    # It runs beside others, as far as their costs leave room.
+    SHARED = enum.auto()
+    # A stall of 30 ms fails it, and a virtual machine stalls most often when all its cores are busy. It needs little CPU.
+    QUIET = enum.auto()
+    # It needs all processors, or it would disturb other labs.
     ALONE = enum.auto()
+
+
+# The marks of pytest by which a test asks for more than a share of the machine.
+MARKED_LOADS = {"quiet": Load.QUIET, "alone": Load.ALONE}
+
+
+@dataclass(frozen=True)
+class Cost:
+    seconds: float
+    cpu_seconds: float
+
+    @property
+    def cores(self) -> float:
+        return self.cpu_seconds / self.seconds
+
+
+# A job has this cost until it has been measured.
+TYPICAL_COST = Cost(60, 20)
 
 
 @dataclass(frozen=True)
@@ -42,6 +60,7 @@ class Job:
     may_be_empty: bool = False
     # Its output goes to the terminal as well.
     is_shown: bool = False
+    cost: Cost = TYPICAL_COST
 
 
 class Result(enum.Enum):

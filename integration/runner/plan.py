@@ -3,11 +3,10 @@
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from fnmatch import fnmatchcase
 
-from . import RESULTS, ROOT, unit_build
+from . import RESULTS, ROOT, costs, unit_build
 from .areas import Area
-from .jobs import Job, Load
+from .jobs import MARKED_LOADS, Cost, Job, Load
 
 PYTEST = ("/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
 SIMULATOR = ".build/release/afloat-sim"
@@ -19,12 +18,8 @@ SCRIPT_ENVIRONMENT = {"PYTHONPATH": f"{ROOT}/cluster:{ROOT}/integration"}
 BYTECODE_CACHE = {"PYTHONDONTWRITEBYTECODE": ""}
 # These unit tests live in real time. They run one at a time, or they would hold up each other's threads for seconds.
 TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests", "ServicesFeatureTests")
-# Integration tests below integration/ that do more than wait. Single tests ask for the whole machine by the mark `alone`.
-LOADS = {
-    Load.BUSY: ("features/adoption/*", "features/certificates/*", "postgresql/*", "proxy/balancer/test_balancer_abuse.py",
-                "release/machines/*", "release/package/*"),
-    Load.ALONE: ("election/elector/*", "features/zone/test_thousand.py"),
-}
+# The cost of a search or a proof. It keeps a core busy, and its time has not been measured.
+ONE_CORE = Cost(10 * MINUTE, 10 * MINUTE)
 
 
 @dataclass(frozen=True)
@@ -33,8 +28,9 @@ class Build:
 
     name: str
 
-    def job(self, load: Load) -> Job:
-        return Job(self.job_name, self.job_name, ["packaging/compile", self.name], load, 60 * MINUTE, is_test=False)
+    def job(self) -> Job:
+        return Job(self.job_name, self.job_name, ["packaging/compile", self.name], Load.SHARED, 60 * MINUTE, is_test=False,
+                   cost=costs.of(self.job_name, Cost(5 * MINUTE, 10 * MINUTE)))
 
     @property
     def job_name(self) -> str:
@@ -42,6 +38,17 @@ class Build:
 
 
 RELEASE, DEBUG = Build("release"), Build("debug")
+
+
+def _preparation(name: str, module: str, function: str, load: Load, needs: Sequence[str] = ()) -> Job:
+    """A test would make the same on demand, but its job would then wait with a share of the machine."""
+    command = [PYTEST[0], "-c", f"import {module}; {module}.{function}()"]
+    return Job(name, "lab", command, load, 20 * MINUTE, needs, SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(name))
+
+
+def machine_preparations() -> list[Job]:
+    return [_preparation("root file system", "lab.machines", "root_layers", Load.BACKGROUND),
+            _preparation("package", "lab.package", "build_package", Load.SHARED, [RELEASE.job_name])]
 
 
 def _once(items: Iterable[str]) -> list[str]:
@@ -53,14 +60,14 @@ def unit_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
     jobs, program, needed = [], DEBUG_UNIT_TESTS, build.job_name
     if build is RELEASE:
         program, needed = str(unit_build.PROGRAM), "unit build"
-        jobs.append(Job(needed, needed, [PYTEST[0], "-m", unit_build.__name__, *targets], Load.ALONE, 60 * MINUTE, [build.job_name],
-                        SCRIPT_ENVIRONMENT, is_test=False))
-    for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.BUSY)):
+        jobs.append(Job(needed, needed, [PYTEST[0], "-m", unit_build.__name__, *targets], Load.BACKGROUND, 60 * MINUTE,
+                        [build.job_name], SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(needed)))
+    for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.SHARED)):
         if chosen := [target for target in targets if (target in TIMED_TARGETS) == is_timed]:
             report = RESULTS / f"{name}.xml"
             command = [program, "--testing-library", "swift-testing", "--quiet", "--filter", f"^({'|'.join(chosen)})\\.",
                        "--xunit-output", str(report), *(["--no-parallel"] if is_timed else [])]
-            jobs.append(Job(name, "unit", command, load, 60 * MINUTE, [needed], report=report))
+            jobs.append(Job(name, "unit", command, load, 60 * MINUTE, [needed], report=report, cost=costs.of(name)))
     return jobs
 
 
@@ -68,7 +75,8 @@ def pytest_job(name: str, arguments: Sequence[str], load: Load, build: Build) ->
     report = RESULTS / f"{name.replace('/', '-')}.xml"
     # A caller may name other programs for tests of the release build.
     environment = BYTECODE_CACHE | ({"AFLOAT_BIN": str(ROOT / ".build" / build.name)} if build is DEBUG else {})
-    return Job(name, "integration", [*PYTEST, *arguments, f"--junitxml={report}"], load, 20 * MINUTE, [build.job_name], environment, report)
+    return Job(name, "integration", [*PYTEST, *arguments, f"--junitxml={report}"], load, 20 * MINUTE, [build.job_name], environment, report,
+               cost=costs.of(name))
 
 
 def repetition(job: Job, test: str, number: int) -> Job:
@@ -77,20 +85,22 @@ def repetition(job: Job, test: str, number: int) -> Job:
 
 
 def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "") -> list[Job]:
-    """A job for each file, and one for the tests marked `alone`. The longest files begin, so that the lanes end together.
+    """A job for each file, and another for its tests with each mark of MARKED_LOADS.
 
     `marks` is an expression of pytest that narrows the choice.
     """
     narrowed = f" and {marks}" if marks else ""
-    files = sorted(_once(file for area in areas for file in area.test_files()), key=lambda file: -(ROOT / file).stat().st_size)
+    unmarked = " and ".join(f"not {mark}" for mark in MARKED_LOADS)
+    on_machines = {file for area in areas if area.machines for file in area.test_files()}
     jobs = []
-    for file in files:
-        name = file.removeprefix("integration/")
-        load = next((load for load, patterns in LOADS.items() if any(fnmatchcase(name, one) for one in patterns)), Load.WAITING)
-        jobs.append(pytest_job(name, ["-m", f"not alone{narrowed}", file], load, build))
-    if files:
-        jobs.append(pytest_job(f"alone-{build.name}", ["-m", f"alone{narrowed}", *sorted(files)], Load.ALONE, build))
-    return [replace(job, may_be_empty=True) for job in jobs]
+    for file in _once(file for area in areas for file in area.test_files()):
+        name, text = file.removeprefix("integration/"), (ROOT / file).read_text()
+        own = [pytest_job(name, ["-m", unmarked + narrowed, file], Load.SHARED, build)]
+        own += [pytest_job(f"{name} ({mark})", ["-m", mark + narrowed, file], load, build)
+                for mark, load in MARKED_LOADS.items() if f"pytest.mark.{mark}" in text]
+        needs = [job.name for job in machine_preparations()] if file in on_machines else []
+        jobs += [replace(job, needs=[*job.needs, *needs], may_be_empty=True) for job in own]
+    return jobs
 
 
 def simulation_jobs(areas: Sequence[Area], seeds: int | None) -> list[Job]:
@@ -103,7 +113,7 @@ def simulation_jobs(areas: Sequence[Area], seeds: int | None) -> list[Job]:
                 words[words.index("--seeds") + 1] = str(seeds)
             limit = 24 * 60 * MINUTE if seeds else 60 * MINUTE
             jobs.append(Job(f"simulation {name}", "simulation", [SIMULATOR, *words], Load.BACKGROUND, limit, [RELEASE.job_name],
-                            evidence=r"^seeds +[1-9]"))
+                            evidence=r"^seeds +[1-9]", cost=costs.of(f"simulation {name}")))
     return jobs
 
 
@@ -111,9 +121,11 @@ def fuzz_jobs(areas: Sequence[Area], seconds: int) -> list[Job]:
     """A fuzzer runs by the clock, so only its build may be starved."""
     jobs = []
     for target in _once(target for area in areas for target in area.fuzzers):
-        build = Job(f"fuzz {target} build", "fuzz build", ["fuzz/run", target, "--build"], Load.BACKGROUND, 60 * MINUTE, is_test=False)
-        jobs += [build, Job(f"fuzz {target}", "fuzz", ["fuzz/run", target, str(seconds)], Load.BUSY, seconds + 5 * MINUTE, [build.name],
-                            evidence=r"number_of_executed_units: [1-9]")]
+        build = f"fuzz {target} build"
+        jobs += [Job(build, "fuzz build", ["fuzz/run", target, "--build"], Load.BACKGROUND, 60 * MINUTE, is_test=False,
+                     cost=costs.of(build)),
+                 Job(f"fuzz {target}", "fuzz", ["fuzz/run", target, str(seconds)], Load.SHARED, seconds + 5 * MINUTE, [build],
+                     evidence=r"number_of_executed_units: [1-9]", cost=Cost(seconds, seconds))]
     return jobs
 
 
@@ -124,14 +136,14 @@ def proof_jobs(areas: Sequence[Area]) -> list[Job]:
         for name, command in area.proofs.items():
             words = shlex.split(command)
             is_search = words[0] == "fuzz/run" or words[0].startswith("integration/election/models/")
-            load = Load.BACKGROUND if words[0] == "afloat-sim" else Load.BUSY if is_search else Load.ALONE
+            load = Load.BACKGROUND if words[0] == "afloat-sim" else Load.SHARED if is_search else Load.ALONE
             program = [SIMULATOR] if words[0] == "afloat-sim" else [PYTEST[0], words[0]] if words[0].endswith(".py") else words[:1]
             jobs.append(Job(f"proof {area.name} {name}", "proof", [*program, *words[1:]], load, 180 * MINUTE, [RELEASE.job_name],
-                            SCRIPT_ENVIRONMENT))
+                            SCRIPT_ENVIRONMENT, cost=ONE_CORE))
     return jobs
 
 
 def with_builds(jobs: Sequence[Job]) -> list[Job]:
-    """Adds the builds that these jobs need."""
-    needed = [build for build in (RELEASE, DEBUG) if any(build.job_name in job.needs for job in jobs)]
-    return [*(build.job(Load.ALONE) for build in needed), *jobs]
+    """Adds the builds and preparations that these jobs need."""
+    needed = {name for job in jobs for name in job.needs}
+    return [*(job for job in (RELEASE.job(), DEBUG.job(), *machine_preparations()) if job.name in needed), *jobs]

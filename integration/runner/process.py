@@ -10,6 +10,7 @@ from pathlib import Path
 
 from . import ROOT
 from .jobs import Case, Job, Load, Outcome, Result, cases_of
+from .meter import Meter
 
 # Seconds between SIGINT and SIGKILL, in which a test removes its lab.
 GRACE = 20
@@ -25,6 +26,7 @@ class JobProcess:
         self._log = log_of(job, directory)
         self._shown = 0
         self._cpu_seconds = 0.0
+        self._meter = Meter()
         self._began = time.monotonic()
         self._terminated: float | None = None
         if job.report:
@@ -33,12 +35,15 @@ class JobProcess:
         policy = "--idle" if job.load is Load.BACKGROUND else "--other"
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen(
-                ["env", "--default-signal", "chrt", policy, "0", *job.command], cwd=ROOT, env={**os.environ, **job.environment},
-                stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
+                [*self._meter.launcher(), "env", "--default-signal", "chrt", policy, "0", *job.command], cwd=ROOT,
+                env={**os.environ, **job.environment}, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
         if job.load is Load.BACKGROUND:
             # Where the kernel groups processes by session, only the priority of the whole session counts.
             with contextlib.suppress(OSError):
                 Path(f"/proc/{self._process.pid}/autogroup").write_text("19")
+
+    def seconds(self) -> float:
+        return time.monotonic() - self._began
 
     def has_ended(self) -> bool:
         """Also ends a process that is over its limit."""
@@ -55,7 +60,8 @@ class JobProcess:
         if self._terminated is not None:
             self._signal(signal.SIGKILL)
         _, status, usage = os.wait4(self._process.pid, 0)
-        self._process.returncode, self._cpu_seconds = os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime
+        self._process.returncode = os.waitstatus_to_exitcode(status)
+        self._cpu_seconds = max(self._meter.finish(), usage.ru_utime + usage.ru_stime)
         return True
 
     def poll(self) -> Outcome | None:

@@ -9,6 +9,7 @@ import pytest
 import run_all
 from runner import ROOT, areas, changes, plan, report
 from runner.areas import Area, UsageError
+from runner.jobs import Load
 
 AREAS = areas.load()
 SOURCES = [str(path.relative_to(ROOT)) for path in (ROOT / "Sources").rglob("*")]
@@ -50,12 +51,21 @@ def test_only_a_listed_file_is_left_to_its_proof_and_counted(capsys):
 
 
 @pytest.mark.parametrize("words,marks", [
-    ("test", "not alone and not slow"), ("prove", "not alone and slow"), ("test --area fitness", "not alone"), ("integration", "not alone"),
+    ("test", " and not slow"), ("prove", " and slow"), ("test --area fitness", ""), ("integration", ""),
 ])
 def test_only_the_test_of_all_areas_leaves_slow_tests_to_the_proofs(words, marks):
     jobs = run_all.jobs_of(run_all.parse(words.split()), AREAS)
     files = areas.slow_tests(AREAS)
-    assert files and set(files) <= {word for job in jobs if marks in job.command for word in job.command}
+    choice = f"not quiet and not alone{marks}"
+    assert files and set(files) <= {word for job in jobs if choice in job.command for word in job.command}
+
+
+def test_a_marked_test_gets_a_job_of_its_load_and_machines_wait_for_the_package():
+    jobs = {job.name: job for job in plan.with_builds(plan.integration_jobs(areas.named(AREAS, "elector zone adopt"), plan.RELEASE))}
+    assert jobs["election/elector/test_elector.py (quiet)"].load is Load.QUIET
+    assert jobs["features/zone/test_thousand.py (alone)"].load is Load.ALONE
+    assert "package" in jobs["features/adoption/test_adopt_systemd.py"].needs
+    assert {name for job in jobs.values() for name in job.needs} <= set(jobs)
 
 
 def test_the_table_names_nothing_that_is_gone():

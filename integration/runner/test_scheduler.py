@@ -1,4 +1,4 @@
-"""Jobs share the machine by their loads, and no failure goes uncounted."""
+"""Jobs share the machine by their loads and costs, and no failure goes uncounted."""
 
 import os
 from functools import partial
@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from runner import process, report, scheduler, second_try
-from runner.jobs import Case, Job, Load, Outcome, Result, cases_of
+from runner import costs, process, progress, report, scheduler, second_try
+from runner.jobs import Case, Cost, Job, Load, Outcome, Result, cases_of
 
 PASSED = '<testcase classname="integration.a.test_b" name="test_c" time="1"/>'
 FAILED = '<testcase classname="integration.a.test_b" name="test_d"><failure/></testcase>'
 
 
-def job(name, script="true", load=Load.WAITING, limit=60, **options):
+def job(name, script="true", load=Load.SHARED, limit=60, **options):
     return Job(name, "stage", ["sh", "-c", script], load, limit, **options)
 
 
@@ -23,42 +23,69 @@ def run(tmp_path):
 
 
 @pytest.mark.parametrize("running,load,expected", [
-    ([Load.WAITING] * 3, Load.WAITING, True),
-    ([Load.WAITING] * 4, Load.WAITING, False),
-    ([Load.WAITING] * 4, Load.BACKGROUND, True),
+    ([Load.SHARED] * 3, Load.SHARED, True),
+    ([Load.SHARED] * 4, Load.SHARED, False),
+    ([Load.SHARED] * 4, Load.BACKGROUND, True),
+    ([Load.BACKGROUND] * 2, Load.SHARED, True),
     ([Load.BACKGROUND] * 2, Load.BACKGROUND, False),
-    ([Load.BUSY], Load.BUSY, True),
-    ([Load.BUSY, Load.WAITING], Load.BUSY, False),
-    ([Load.WAITING] * 3, Load.BUSY, True),
-    ([Load.BUSY, *[Load.WAITING] * 3], Load.WAITING, False),
-    ([Load.BUSY] * 2, Load.WAITING, False),
-    ([Load.WAITING], Load.ALONE, False),
-    ([Load.ALONE], Load.WAITING, False),
-    ([Load.BACKGROUND], Load.ALONE, False),
-    ([Load.ALONE], Load.BACKGROUND, False),
+    ([Load.QUIET] * 2, Load.QUIET, True),
+    ([Load.QUIET] * 3, Load.QUIET, False),
+    *(([one], other, False) for special in (Load.QUIET, Load.ALONE) for load in Load if load is not special
+      for one, other in ((special, load), (load, special))),
+    ([Load.ALONE], Load.ALONE, False),
     ([], Load.ALONE, True),
 ])
 def test_two_cores_have_room_by_load(running, load, expected):
     assert scheduler.may_start(job("new", load=load), [job("old", load=one) for one in running], lanes=4, cores=2) == expected
 
 
-def started(ready):
-    running = []
-    while one := scheduler.next_job([one for one in ready if one not in running], running, lanes=4, cores=2):
+def started(jobs, cores=2):
+    ready, running = [one for one in scheduler.longest_first(jobs) if not one.needs], []
+    while one := scheduler.next_job([one for one in ready if one not in running], running, cores=cores):
         running.append(one)
-    return [one.name for one in running]
+    return "".join(one.name for one in running)
 
 
-def test_one_busy_job_runs_among_the_waiting_ones():
-    busy = [job(name, load=Load.BUSY) for name in "xyz"]
-    assert started([job("alone", load=Load.ALONE), *map(job, "abcd"), *busy]) == ["x", "a", "b", "c"]
-    assert started(busy) == ["x", "y"]
+def test_the_longest_jobs_start_until_their_costs_fill_the_processors():
+    jobs = [job(name, cost=Cost(seconds, seconds / 2)) for name, seconds in zip("edcba", range(1, 6), strict=True)]
+    assert started(jobs) == "abc" and started(jobs, cores=4) == "abcde"
 
 
-def test_a_build_starts_first_and_admits_only_background_jobs():
-    others = [job(load.name, load=load) for load in Load]
-    assert started([*others, job("build", load=Load.ALONE, is_test=False)]) == ["build", "BACKGROUND"]
-    assert scheduler.may_start(job("second build", load=Load.ALONE, is_test=False), [job("a", load=Load.BACKGROUND)])
+def test_a_cheap_job_does_not_overtake_an_expensive_one():
+    assert started([job("a", cost=Cost(9, 12)), job("b", cost=Cost(8, 12)), job("c", cost=Cost(7, 1))]) == "a"
+
+
+def test_a_short_job_goes_first_if_a_long_one_waits_for_it():
+    assert started([job("a", cost=Cost(5, 9)), job("b", cost=Cost(1, 9)), job("c", needs=["b"], cost=Cost(5, 9))]) == "b"
+
+
+def test_a_build_admits_only_background_jobs():
+    assert started([*(job(load.name[0], load=load) for load in Load), job("x", cost=Cost(600, 1100))]) == "Bx"
+
+
+def test_the_remaining_time_follows_the_scarcest_resource():
+    def left(pending, running=()):
+        return round(progress.seconds_left(pending, running, cores=2, lanes=4))
+
+    assert left([job("computes", cost=Cost(10, 9))] * 20) == 100
+    assert left([job("waits", cost=Cost(10, 1))] * 20) == 50
+    assert left([], [(job("long", cost=Cost(100, 1)), 30), (job("late", cost=Cost(10, 9)), 30)]) == 70
+    assert left([job("quiet", load=Load.QUIET, cost=Cost(10, 1))] * 6 + [job("alone", load=Load.ALONE, cost=Cost(7, 1))]) == 27
+
+
+def test_progress_names_the_stage_the_count_and_the_time(capsys, monkeypatch, run):
+    monkeypatch.setattr(progress, "FIRST_LINE", 0)
+    jobs = [job("a", cost=Cost(150, 1)), job("b", needs=["a"], cost=Cost(5, 1))]
+    run(jobs, observe=progress.Progress(jobs))
+    assert capsys.readouterr().out == "now  stage: 0 of 2 jobs done, about 3 min left\n"
+
+
+def test_costs_include_a_daemon_and_survive_an_incremental_build(run, tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    daemon = f"(setsid sh -c 'ulimit -t 1; while :; do :; done' > {tmp_path}/pipe &); cat {tmp_path}/pipe"
+    costs.write(tmp_path / "costs", run([job("a daemon", daemon), job("build", is_test=False, cost=Cost(600, 1100))]))
+    table = costs.read(tmp_path / "costs")
+    assert table["a daemon"].cpu_seconds > 0.5 and table["build"] == Cost(600, 1100)
 
 
 def test_waiting_jobs_run_side_by_side(run, tmp_path):
@@ -74,7 +101,7 @@ def test_a_failed_build_counts_once_and_keeps_only_its_own_tests_from_running(ru
 
 
 def test_a_job_that_cannot_start_fails(run):
-    outcomes = run([job("orphan", needs=["absent"]), Job("missing", "stage", ["/absent"], Load.WAITING, 60)])
+    outcomes = run([job("orphan", needs=["absent"]), Job("missing", "stage", ["/absent"], Load.SHARED, 60)])
     assert report.counts(outcomes) == "0 passed, 2 failed"
 
 

@@ -78,7 +78,7 @@ def run_tests(tmp_path):
         return scheduler.run(moved, tmp_path, lambda _: None)
 
     def run_tests(choice):
-        outcomes = run([plan.pytest_job("once", ["-k", choice], Load.WAITING, plan.RELEASE)])
+        outcomes = run([plan.pytest_job("once", ["-k", choice], Load.SHARED, plan.RELEASE)])
         return outcomes, second_try.repeat_failures(outcomes, run)
 
     return run_tests

@@ -407,7 +407,7 @@ def test_a_removed_vip_is_told_to_its_hook(stage):
     wait_until(lambda: lines()[1:] == ["second lost 192.0.2.101/24"], 10, "the loss")
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 @pytest.mark.parametrize("before, after", [("1s", "10ms"), ("10ms", "1s")])
 @pytest.mark.slow
 def test_another_heartbeat_interrupts_nothing(stage, before, after):

@@ -14,6 +14,8 @@ from support.bare_elector import BareElector, Electors, configuration, holders, 
 VIP = "192.0.2.100"
 HERE = os.path.dirname(os.path.abspath(__file__))
 
+pytestmark = pytest.mark.quiet
+
 
 @pytest.fixture
 def electors():

@@ -64,7 +64,7 @@ def test_a_healed_partition_ends_with_one_holder_that_announces_again(stage):
         client.run("ping", "-c", "1", "-W", "1", cluster.vip)
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_link_that_is_cut_between_two_nodes_only_moves_nothing(stage):
     cluster = stage.cluster(heartbeat="100ms")
     lan, holder = cluster.lan, cluster.holder()

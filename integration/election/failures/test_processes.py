@@ -33,7 +33,7 @@ def test_sigkill_of_the_elector_hands_over_and_it_comes_back(stage):
     assert cluster.holders() == [successor]
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_hanging_elector_is_replaced(stage):
     cluster = stage.cluster()
     holder = cluster.holder()

@@ -31,7 +31,7 @@ def lab(request):
         lab.down()
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_pause_breaks_nothing_and_tells_nobody_but_a_power_cut_does(lab):
     holder, calls = lab.holder(), Path(lab.lan.directory, "calls")
     idle = lab.flows(4)

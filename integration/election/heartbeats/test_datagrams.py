@@ -43,7 +43,7 @@ def shout(host, datagrams, pause=0.0005):
 
 
 @pytest.mark.parametrize("stranger", ["another key", "another cluster"])
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_stranger_that_claims_to_be_a_member_is_not_believed(stage, stranger):
     cluster = stage.cluster(nodes=3, start=False, heartbeat="100ms", vip_options={"prefer": "[n3, n1, n2]", "failback": "at_once"})
     for agent in cluster.agents[:2]:
@@ -71,7 +71,7 @@ def test_a_stranger_that_claims_to_be_a_member_is_not_believed(stage, stranger):
     impostor.stop()
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_garbage_changed_and_replayed_datagrams_change_nothing(stage):
     cluster = stage.cluster(cluster={"dead_after": 20}, vip_options={"failback": "at_once"})
     host = cluster.lan.client
@@ -98,7 +98,7 @@ def test_garbage_changed_and_replayed_datagrams_change_nothing(stage):
     assert all(agent.holder() == holder.name for agent in cluster.agents)
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_heartbeats_of_a_dead_holder_replayed_do_not_revive_it(stage):
     cluster = stage.cluster()
     host, holder = cluster.lan.client, cluster.holder()

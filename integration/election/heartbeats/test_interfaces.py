@@ -21,7 +21,7 @@ def replays(agent):
 
 @pytest.mark.parametrize("fault", ["cable", "silent"])
 @pytest.mark.parametrize("transport", ["multicast", "unicast"])
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_the_loss_of_the_second_network_moves_nothing(stage, fault, transport):
     cluster = two_networks(stage, cluster={"transport": transport}, heartbeat="100ms")
     lan = cluster.lan

@@ -20,7 +20,7 @@ def electors():
         made.end()
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_rolling_reload_exchanges_the_key_without_a_lost_heartbeat(stage, electors):
     lan = stage.lan(nodes=3)
     electors.start(lan, heartbeat=20, key=OLD)
@@ -44,7 +44,7 @@ def test_a_rolling_reload_exchanges_the_key_without_a_lost_heartbeat(stage, elec
     assert wait_for_holder(electors) == holder
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 @pytest.mark.slow
 def test_a_rolling_restart_exchanges_the_key(stage):
     cluster = stage.cluster(vip_options={"prefer": "[n1, n2, n3]"})

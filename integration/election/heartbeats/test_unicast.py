@@ -19,7 +19,7 @@ def sent(host, seconds=1.0):
 
 
 @pytest.mark.parametrize("direction", ["everywhere", "from the holder", "to the holder"])
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_switch_that_drops_multicasts_moves_nothing(stage, direction):
     cluster = stage.cluster()
     lan = cluster.lan

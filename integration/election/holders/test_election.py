@@ -32,7 +32,7 @@ def test_the_preferred_node_holds_the_vip_where_failback_is_at_once(stage, prefe
     wait_until(lambda: cluster.agreed() is cluster[preferred], 10, f"{preferred} to hold the VIP")
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_node_that_comes_back_does_not_take_the_vip_with_failback_never(stage):
     cluster = stage.cluster(heartbeat="100ms")
     first = cluster.wait_for_holder()
@@ -76,7 +76,7 @@ def test_five_nodes_lose_two_one_after_the_other(stage):
                {agent.name for agent in alive}, 10, "agreement of the rest")
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_a_calm_cluster_keeps_its_holder(stage):
     cluster = stage.cluster(heartbeat="10ms")
     # If the host stops this machine for a detection time, the gate has to shut. Such a watch shows nothing, and is repeated.

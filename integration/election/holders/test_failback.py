@@ -32,7 +32,7 @@ def causes(agent, kind):
     return [event["cause"] for event in agent.query("events") or [] if event["kind"] == kind]
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_never_leaves_the_vip_where_it_is(stage):
     cluster = start_with_holder(stage, "never")
     cluster["n1"].stop()

@@ -118,7 +118,7 @@ def test_a_node_that_is_left_alone_holds_nothing_until_a_majority_is_back(stage)
     wait_until(lambda: cluster.holder() in (last, gone[0]), 20, "a holder by a majority of two")
 
 
-@pytest.mark.alone
+@pytest.mark.quiet
 def test_voters_change_with_the_members_while_the_vip_stays(stage):
     cluster = make(stage)
     holder = cluster.wait_for_holder()

@@ -10,6 +10,8 @@ from lab.zone import ask, pool, refused, succeeded, wait_for_words
 
 ZONE = {"ipv6": True, "pools": {"app": pool(check=None), "unchecked": pool(check="none")}}
 
+pytestmark = pytest.mark.alone
+
 
 @pytest.fixture(scope="module", autouse=True)
 def crowd(core):
