@@ -11,6 +11,7 @@ from typing import Any
 
 from .agent import wait_until
 from .machines import Machine, _layer, _run, release
+from .violation import Violation
 from .volumes import Volume
 
 VIP = "192.0.2.100"
@@ -121,10 +122,20 @@ class System(ABC):
         return machine.run("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "psql", "-qtAX", "-v", "ON_ERROR_STOP=1",
                            "-f", "-", stdin=text, check=check).stdout.strip()
 
+    def holders(self) -> list[Machine]:
+        """The machines that have the VIP. They are read in turn, so two in the list may be the two ends of a move."""
+        return [machine for machine in self.machines if machine.host.has(VIP)]
+
     def holder(self) -> Machine | None:
-        """The only machine that has the VIP."""
-        holders = [machine for machine in self.machines if machine.host.has(VIP)]
+        """The only machine that has the VIP. None also stands for several, so use `holders()` to assert that there is none."""
+        holders = self.holders()
         return holders[0] if len(holders) == 1 else None
+
+    def assert_leader_has(self, condition: str) -> None:
+        """Raises Violation if `select CONDITION` is false on the VIP's holder. Only a primary that responds is judged."""
+        leader = self.holder()
+        if leader and self.sql(leader, f"select pg_is_in_recovery() or (select {condition})", check=False) == "f":
+            raise Violation(f"the leader {leader.name} lacks acknowledged writes: `select {condition}` is false")
 
     def calm(self) -> Machine | None:
         """The leader, once it has two followers and could be lost."""

@@ -110,7 +110,7 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     copy.boot()
     wait_until(lambda: f"may lack writes that {leader.name} acknowledged" in system.explain(copy), 60, "a reason", every=0.2)
     with invariant():
-        assert system.holder() is None
+        assert system.holders() == []
 
     assert copy.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss", check=False).returncode != 0
     copy.run("afloat", "resume", "db", "--from", copy.name, "--accept-loss")

@@ -19,7 +19,7 @@ def test_databases_with_data_of_their_own_are_left_alone(stage):
     one, two, three = system.machines
     wait_until(lambda: "hold data of their own" in system.explain(one), 60, "a question to the operator")
     with invariant():
-        assert system.holder() is None
+        assert system.holders() == []
 
     one.run("afloat", "resume", "db", "--from", "n2")
     wait_until(lambda: system.holder() is two, 60, "the chosen leader")

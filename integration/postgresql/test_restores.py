@@ -30,7 +30,7 @@ def set_back(system, leader):
     assert system.sql(leader, "select count(*) from pg_stat_replication where state <> 'startup'") == "0"
     unwatched.run("systemctl", "start", "afloat")
     system.wait(lambda: all(one.get("fit") for one in members(leader) if one["name"] == unwatched.name), "the replica's report")
-    assert system.holder() is None
+    assert system.holders() == []
     assert "--accept-loss" in leader.run("afloat", "resume", "db", check=False).stderr
 
 
@@ -66,7 +66,7 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
     system.wait_for_status(second, "lacks acknowledged writes")
     # The third node may have more, so the restored one must not catch up and pass for complete.
     system.wait(lambda: "waits for a leader" in first.run("afloat", "events").stdout, "a refusal to follow a candidate")
-    assert system.holder() is None and system.rows(first) == 0
+    assert system.holders() == [] and system.rows(first) == 0
     third.boot()
     leader = system.wait_until_ok()
     system.wait_for_rows(1000)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from lab import Machine, Violation, wait_until
@@ -88,7 +88,23 @@ class Operated(Afloat):
         assert found == count, f"{machine.name} has {found} rows instead of {count}"
 
     def wait_for_rows(self, count: int) -> None:
-        self.wait(lambda: all(self.rows(one) == count for one in self.machines), f"{count} rows on every node")
+        """All `count` rows were acknowledged. A replica that lacks some may be slow, but a leader has lost them."""
+        try:
+            self.wait(lambda: all(self.rows(one) == count for one in self.machines), f"{count} rows on every node")
+        except AssertionError:
+            self.assert_leader_has(f"count(*) >= {count} from judged")
+            raise
+
+    def wait_for_archive(self, machine: Machine, archive: str, segments: Collection[str]) -> None:
+        """Until the directory `archive` on `machine` has the segments. One that no node has any more is a gap for good."""
+        try:
+            self.wait(lambda: all(machine.path(f"{archive}/{name}").exists() for name in segments), "the segments in the archive")
+        except AssertionError:
+            # A segment leaves pg_wal only after it was archived, so this order misses none that is on its way.
+            places = [one.path(directory) for directory in (f"{DATA}/pg_wal", archive) for one in self.machines]
+            if lost := [name for name in segments if not any((place / name).exists() for place in places)]:
+                raise Violation(f"no archive and no node has the segments {lost}") from None
+            raise
 
     def fail_over(self, leader: Machine) -> Machine:
         """Cuts its power, and returns its successor."""
