@@ -13,9 +13,8 @@ def numbers(system, machine):
     return system.sql(machine, "select string_agg(number::text, ' ' order by number) from judged", check=False)
 
 
-@pytest.mark.slow
-def test_a_former_leader_is_rewound_and_broken_copies_are_made_anew(stage):
-    system = Afloat(stage.lan(nodes=3, clients=0), profile="vm")
+def depose(system):
+    """Replaces a leader that has a write of its own. Returns both leaders, and an idle table's file on the first with its time."""
     system.start()
     old = system.wait_until_calm()
     system.sql(old, "create table untouched as select 1; insert into judged values (1); checkpoint")
@@ -27,8 +26,22 @@ def test_a_former_leader_is_rewound_and_broken_copies_are_made_anew(stage):
     leader = wait_until(lambda: system.holder() is not old and system.holder(), 30, "another leader")
     system.sql(leader, "insert into judged values (3)")
     system.lan.restore(old.host)
+    return old, leader, file, written
+
+
+def test_a_former_leader_is_rewound(stage):
+    system = Afloat(stage.lan(nodes=3, clients=0), profile="vm")
+    old, _, file, written = depose(system)
+    system.assert_leader_has("count(*) = 2 from judged where number in (1, 3)")
     wait_until(lambda: numbers(system, old) == "1 3", 60, "the former leader without its own write", every=0.2)
     assert file.stat().st_mtime_ns == written, "it was copied whole"
+
+
+@pytest.mark.slow
+def test_broken_copies_are_made_anew(stage):
+    system = Afloat(stage.lan(nodes=3, clients=0), profile="vm")
+    old, leader, file, _ = depose(system)
+    wait_until(lambda: numbers(system, old) == numbers(system, leader), 60, "the end of the rewind", every=0.2)
 
     def lose_the_log():
         wait_until(lambda: system.sql(leader, "select count(*) from pg_stat_replication") == "1", 20, "the end of its connection")

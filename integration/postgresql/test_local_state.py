@@ -1,14 +1,12 @@
 """A node's own queries, settings, certificates and logs do not spoil a failover, and are not lost by one."""
 
-import pytest
-
+from lab import invariant
 from support.postgresql.database_operator import DATA, Operated
 
 SETTINGS = "max_standby_streaming_delay = -1\nlogging_collector = on\nssl_cert_file = 'server.crt'\nssl = off"
 REPORT = "begin isolation level repeatable read; select count(*) from old; select pg_sleep(600)"
 
 
-@pytest.mark.slow
 def test_reports_end_at_a_failover_and_a_node_keeps_its_files(stage):
     system = Operated(stage, SETTINGS)
     leader = system.ready_for_work()
@@ -47,8 +45,11 @@ def test_reports_end_at_a_failover_and_a_node_keeps_its_files(stage):
     leader.boot()
     system.wait_until_ok()
     system.wait_for_rows(100)
-    kept = system.shell(leader, f"cat {DATA}/server.crt /var/lib/postgresql/afloat/15-main/logs/*/own.log")
-    assert kept.split() == [leader.name] * 2
+    kept = system.shell(leader, f"cat {DATA}/server.crt /var/lib/postgresql/afloat/15-main/logs/*/own.log || true").split()
+    with invariant():
+        assert kept.count(leader.name) >= 2, kept
+    assert kept == [leader.name] * 2
     leader.run("afloat", "service", "db", "reinit", leader.name, timeout=120)
     system.wait_until_ok()
-    assert system.shell(leader, f"cat {DATA}/server.crt").strip() == leader.name
+    with invariant():
+        assert system.shell(leader, f"cat {DATA}/server.crt || true").strip() == leader.name

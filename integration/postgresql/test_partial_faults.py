@@ -2,15 +2,12 @@
 
 from pathlib import Path
 
-import pytest
-
 from lab import Volume
 from support.postgresql.database_operator import Operated
 
 SPACE, STATE = "/srv/space", "/var/lib/afloat"
 
 
-@pytest.mark.slow
 def test_each_fault_is_named_and_a_leader_that_cannot_serve_hands_over(stage):
     system = Operated(stage)
     for machine in system.machines:
@@ -36,6 +33,7 @@ def test_each_fault_is_named_and_a_leader_that_cannot_serve_hands_over(stage):
 
     system.shell(leader, "ip route del default")
     system.wait(lambda: system.holder() in (replica, other), "a leader with a route")
+    system.assert_leader_has("count(*) >= 100 from judged")
     system.wait_for_status(other, f"^DEGRADED.*{leader.name} has no IPv4 default route")
     assert "has no IPv4 default route" in other.run("afloat", "move", "db", leader.name, check=False).stderr
     system.shell(leader, f"ip route add default via {system.lan.client.address}")

@@ -104,7 +104,6 @@ def test_a_restore_that_pauses_at_its_target_is_not_chosen_before_its_end(stage)
     assert "paused until" in system.status(leader)
 
 
-@pytest.mark.slow
 def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
     system = Operated(stage)
     first = system.ready_for_work()
@@ -116,8 +115,9 @@ def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
     first.host.run("nft", "add table inet late; add chain inet late in { type filter hook input priority 0; }; "
                           f"add rule inet late in ip saddr {leader.host.address} tcp sport 5432 drop")
     system.write(100)
-    assert system.fail_over(leader) is complete
-    system.assert_rows(complete, 100)
+    successor = system.fail_over(leader)
+    system.assert_rows(successor, 100)
+    assert successor is complete
 
     first.host.run("nft", "delete table inet late")
     complete.run("runuser", "-u", "postgres", "--", "psql", "-X", "template1", "-c", "drop database postgres with (force)")

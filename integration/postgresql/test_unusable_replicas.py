@@ -2,30 +2,9 @@
 
 import pytest
 
-from support.postgresql.database_operator import DATA, Operated
+from support.postgresql.database_operator import DATA, Operated, shared_cluster
 
 CLOSE = "add table inet own; add chain inet own in { type filter hook input priority 0; }; add rule inet own in tcp dport 5432 drop"
-
-
-@pytest.mark.slow
-def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
-    system = Operated(stage)
-    leader = system.ready_for_work()
-    closed, other = system.others(leader)
-    closed.host.run("nft", CLOSE)
-    system.wait_for_status(leader, f"{leader.name} cannot log in to the database on {closed.name}")
-    system.wait_for_status(leader, f"it cannot log in to the database on {closed.name}")
-    refused = leader.run("afloat", "move", "db", closed.name, check=False)
-    assert refused.returncode == 1 and f"{leader.name} cannot log in to the database on {closed.name}" in refused.stderr
-    system.wait(lambda: f"{closed.name} follower no" in " ".join(system.shell(leader, "afloat services db").split()), "it not to count")
-    system.write(100)
-    assert system.fail_over(leader) is other
-    system.assert_rows(other, 100)
-
-    for machine in (closed, other):
-        system.shell(machine, "sed -i '/^  db: {kind/s/db:/pg:/' /etc/afloat/afloat.yaml")
-        refused = machine.run("afloat", "reload", check=False)
-        assert "service pg replaces db" in refused.stderr and refused.returncode != 0
 
 
 @pytest.mark.slow
@@ -38,7 +17,6 @@ def test_a_leader_whose_firewall_closes_its_port_hands_over(stage):
     system.write(1)
 
 
-@pytest.mark.slow
 def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_replicas_back(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
@@ -49,7 +27,9 @@ def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_rep
     position = system.sql(leader, "select pg_current_wal_lsn()")
     reached = f"select count(*) from pg_stat_replication where flush_lsn >= '{position}'"
     system.wait(lambda: system.sql(leader, reached) == "2", "both replicas")
-    assert system.wait_until_ok() is leader
+    current = system.wait_until_ok()
+    system.assert_leader_has("count(*) > 100 from judged")
+    assert current is leader
     count = system.rows(leader)
     assert count > 100
     system.assert_rows(system.fail_over(leader), count)
@@ -57,10 +37,15 @@ def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_rep
     system.wait_for_rows(count)
 
 
-@pytest.mark.slow
-def test_a_replica_with_a_damaged_segment_streams_again(stage):
-    system = Operated(stage)
-    leader = system.ready_for_work()
+@pytest.fixture(scope="module")
+def system():
+    with shared_cluster() as cluster:
+        yield cluster
+
+
+def test_a_replica_with_a_damaged_segment_streams_again(system):
+    leader = system.wait_until_ok()
+    before = system.rows(leader)
     replica = system.others(leader)[0]
     system.sql(replica, "select pg_wal_replay_pause()")
     for _ in range(2):
@@ -71,5 +56,26 @@ def test_a_replica_with_a_damaged_segment_streams_again(stage):
     system.wait(lambda: system.sql(replica, f"select pg_last_wal_receive_lsn() >= '{position}'") == "t", "the WAL")
     system.shell(replica, f"dd if=/dev/zero of={DATA}/pg_wal/{name} bs=8k count=1 conv=notrunc")
     system.sql(replica, "select pg_wal_replay_resume()")
-    system.wait_for_rows(300)
+    system.wait_for_rows(before + 300)
     assert system.wait_until_ok() is leader
+
+
+def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(system):
+    leader = system.wait_until_ok()
+    before = system.rows(leader)
+    closed, other = system.others(leader)
+    closed.host.run("nft", CLOSE)
+    system.wait_for_status(leader, f"{leader.name} cannot log in to the database on {closed.name}")
+    system.wait_for_status(leader, f"it cannot log in to the database on {closed.name}")
+    refused = leader.run("afloat", "move", "db", closed.name, check=False)
+    assert refused.returncode == 1 and f"{leader.name} cannot log in to the database on {closed.name}" in refused.stderr
+    system.wait(lambda: f"{closed.name} follower no" in " ".join(system.shell(leader, "afloat services db").split()), "it not to count")
+    system.write(100)
+    successor = system.fail_over(leader)
+    system.assert_rows(successor, before + 100)
+    assert successor is other
+
+    for machine in (closed, other):
+        system.shell(machine, "sed -i '/^  db: {kind/s/db:/pg:/' /etc/afloat/afloat.yaml")
+        refused = machine.run("afloat", "reload", check=False)
+        assert "service pg replaces db" in refused.stderr and refused.returncode != 0

@@ -1,7 +1,6 @@
 """Writes that were made without Afloat survive, until an operator gives them up. Ordinary failovers ask for nothing."""
 
-import pytest
-
+from lab import invariant
 from lab.database import at_once
 from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
@@ -33,7 +32,6 @@ def remove_and_add_again(system, leader):
     assert system.wait_until_ok() is leader
 
 
-@pytest.mark.slow
 def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
@@ -47,8 +45,13 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     promoted.run("systemctl", "start", "afloat")
     system.wait_for_status(other, f"^CRITICAL.*{promoted.name} has writes that were made outside")
     system.assert_rows(promoted, 507)
+    with invariant():
+        assert promoted not in system.holders()
     assert system.holder() is leader
-    assert "--accept-loss" in other.run("afloat", "members", "remove", promoted.name, check=False).stderr
+    removal = other.run("afloat", "members", "remove", promoted.name, check=False)
+    with invariant():
+        assert removal.returncode != 0, removal.stdout
+    assert "--accept-loss" in removal.stderr
     promoted.run("systemctl", "stop", "afloat")
     other.run("systemctl", "restart", "afloat")
     system.wait(lambda: "has writes that the leader" in other.run("afloat", "members", "remove", promoted.name, check=False).stderr,
@@ -68,7 +71,14 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     old.run("systemctl", "start", "afloat")
     system.wait_for_status(other, f"^CRITICAL.*{old.name} has writes that were made outside")
     other.run("afloat", "resume", "db", "--from", old.name, "--accept-loss")
-    system.wait(lambda: all(system.sql(one, "select last_value from numbers", check=False) == "9" for one in system.machines), "its data")
+    try:
+        system.wait(lambda: all(system.sql(one, "select last_value from numbers", check=False) == "9" for one in system.machines),
+                    "its data")
+    except AssertionError:
+        # Another holder may not have given way yet.
+        if system.holder() is old:
+            system.assert_leader_has("last_value = 9 from numbers")
+        raise
 
     # A local program writes to a leader that a package update has just restarted.
     leader = system.wait_until_ok()

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 import subprocess
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from contextlib import ExitStack, contextmanager
+from types import SimpleNamespace
 from typing import Any
 
-from lab import Machine, Violation, wait_until
+from lab import Lan, Machine, Violation, wait_until
 from lab.database import VIP, at_once
 from support.postgresql.database_afloat import Afloat
 
@@ -111,3 +113,12 @@ class Operated(Afloat):
         leader.cut_power()
         successor: Machine = wait_until(self.holder, 30, "another leader", every=0.2)
         return successor
+
+
+@contextmanager
+def shared_cluster() -> Iterator[Operated]:
+    """A running cluster for a module's fixture. Each test but the last must leave it healthy, and counts its rows from those it finds."""
+    with ExitStack() as stack:
+        system = Operated(SimpleNamespace(lan=lambda **options: stack.enter_context(Lan(**options))))
+        system.start()
+        yield system
