@@ -35,7 +35,12 @@ def wait_for_rows(system, expected):
         rows = "select string_agg(number::text, ' ' order by number) from judged"
         return all(system.sql(machine, rows, check=False) == expected for machine in system.machines) and system.calm()
 
-    return wait_until(restored, 90, f"the rows {expected} on every node", every=0.3)
+    try:
+        return wait_until(restored, 90, f"the rows {expected} on every node", every=0.3)
+    except AssertionError:
+        numbers = expected.split()
+        system.assert_leader_has(f"count(distinct number) = {len(numbers)} from judged where number in ({', '.join(numbers)})")
+        raise
 
 
 def lose_everything_but_the_configuration(system):

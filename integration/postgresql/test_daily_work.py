@@ -2,7 +2,9 @@
 
 import json
 
-from lab import wait_until
+import pytest
+
+from lab import invariant, wait_until
 from lab.database import NETWORK, TABLE, at_once
 from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
@@ -11,6 +13,16 @@ def shown(system, name):
     return {system.sql(one, f"show {name}") for one in system.machines}
 
 
+def make_strict(system, leader):
+    """Returns the only synchronous replica, and the member that never leads."""
+    synchronous, spare = system.others(leader)
+    system.configure(f"strict: yes, members: {{{spare.name}: {{promote: no}}}}")
+    wait_until(lambda: spare.name not in system.sql(leader, "show synchronous_standby_names"), 20, "one synchronous replica", every=0.5)
+    system.wait_until_ok()
+    return synchronous, spare
+
+
+@pytest.mark.slow
 def test_settings_restarts_and_strict_mode(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
@@ -27,10 +39,7 @@ def test_settings_restarts_and_strict_mode(stage):
     system.wait_for_status(leader, '^DEGRADED.*invalid value for parameter "work_mem"')
     assert shown(system, "work_mem") == {"9MB"}
 
-    synchronous, spare = system.others(leader)
-    system.configure(f"strict: yes, members: {{{spare.name}: {{promote: no}}}}")
-    wait_until(lambda: spare.name not in system.sql(leader, "show synchronous_standby_names"), 20, "one synchronous replica", every=0.5)
-    system.wait_until_ok()
+    synchronous, spare = make_strict(system, leader)
     assert "cannot lead" in leader.run("afloat", "move", "db", spare.name, check=False).stderr
     assert "move the service first" in spare.run("afloat", "service", "db", "reinit", leader.name, check=False).stderr
     assert "service db has `strict: yes`" in leader.run("afloat", "drain", synchronous.name, check=False).stderr
@@ -48,12 +57,20 @@ def test_settings_restarts_and_strict_mode(stage):
 
     system.shell(leader, f"systemctl stop afloat {UNIT}; sleep 1; test ! -e {DATA}/postmaster.pid")
     leader.run("systemctl", "start", "afloat")
-    leader = system.wait_until_ok()
-    (synchronous,) = system.others(leader, spare)
+    system.wait_until_ok()
+    system.write(1)
 
+
+def test_strict_mode_acknowledges_nothing_without_its_replica(stage):
+    system = Operated(stage)
+    _, spare = make_strict(system, system.ready_for_work())
+    (synchronous,) = system.others(system.wait_until_ok(), spare)
     synchronous.cut_power()
     system.wait_for_status(spare, "^CRITICAL.*commits are blocked")
-    assert system.ask("insert into judged (number) values (1)").returncode == 124
+    write = system.ask("insert into judged (number) values (1)")
+    with invariant():
+        assert write.returncode != 0
+    assert write.returncode == 124
     synchronous.boot()
     system.wait_until_ok()
     system.write(1)
@@ -86,7 +103,7 @@ def test_running_standbys_are_adopted_and_a_slow_archive_stays_whole(stage):
     closed = {system.sql(primary, "insert into judged (number) values (1); select pg_walfile_name(pg_switch_wal())") for _ in range(8)}
     system.wait_for_status(standbys[0], "the archive has a backlog")
     system.move(primary, standbys[0])
-    wait_until(lambda: closed <= {file.name for file in standbys[0].path(archive).iterdir()}, 60, "every segment", every=0.5)
+    system.wait_for_archive(standbys[0], archive, closed)
 
     def backlogs():
         (service,) = json.loads(primary.run("afloat", "services", "--json").stdout)

@@ -1,6 +1,6 @@
 """Whatever an operator sets or leaves, a status of OK means that a failover works."""
 
-from lab import wait_until
+from lab import invariant, wait_until
 from lab.database import JUDGE_MAY_CONNECT, VIP, at_once
 from support.postgresql.database_operator import ETC, UNIT, Operated
 
@@ -51,7 +51,8 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
     system.wait_for_status(prompt, "overrides .*pg_hba.conf")
     wait_until(lambda: system.sql(leader, "select rolcanlogin from pg_roles where rolname = 'afloat'", check=False) == "t", 20, "the role")
     system.wait_until_ok()
-    assert system.sql(leader, "select count(*) from callers") == "0"
+    with invariant():
+        assert system.sql(leader, "select count(*) from callers") == "0"
 
     sleepers = [system.lan.client.start("psql", f"host={VIP} user=judge dbname=postgres", "-c", "select pg_sleep(200)", log="psql")
                 for _ in range(12)]

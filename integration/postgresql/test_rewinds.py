@@ -1,0 +1,74 @@
+"""A former leader is rewound without a full copy, even if WAL is missing or its connection ends, and its own WAL is saved."""
+
+from lab import invariant, wait_until
+from support.postgresql.database_operator import DATA, Operated
+from support.postgresql.database_untouched import UntouchedTable
+
+
+def test_a_rewind_replays_from_wal_that_only_the_former_leader_has(stage):
+    system = Operated(stage, "checkpoint_timeout = 30s\ncheckpoint_completion_target = 0.3\nwal_keep_size = 0")
+    old = system.ready_for_work()
+    untouched = UntouchedTable(system, old)
+    # The WAL of a spread checkpoint begins some segments before its record.
+    system.sql(old, "insert into judged select generate_series(1, 100000)")
+    control = "select redo_lsn from pg_control_checkpoint()"
+    before = system.sql(old, control)
+    system.wait(lambda: system.sql(old, "select wait_event from pg_stat_activity where backend_type = 'checkpointer'")
+                == "CheckpointWriteDelay", "a checkpoint")
+    system.sql(old, "insert into judged values (0); select pg_switch_wal();" * 3)
+    system.wait(lambda: system.sql(old, control) != before, "the end of the checkpoint")
+    first = system.sql(old, "select redo_wal_file from pg_control_checkpoint()")
+    system.write(1)
+    system.lan.silence(old.host)
+    system.sql(old, "set synchronous_commit = local; insert into judged values (-1)")
+    old.cut_power()
+    leader = wait_until(system.holder, 30, "another leader", every=0.2)
+    leader.path(f"{DATA}/pg_wal/{first}").unlink(missing_ok=True)
+    old.boot()
+    system.lan.restore(old.host)
+    system.wait_for_rows(100004)
+    assert untouched.copied_anew() == []
+
+    # The next leader dies before its first checkpoint.
+    system.sql(system.wait_until_ok(), "update judged set number = number")
+    leader.run("afloat", "move", "db", old.name)
+    system.lan.silence(old.host)
+    system.sql(old, "set synchronous_commit = local; insert into judged values (-1)")
+    assert system.sql(old, "select pg_walfile_name(pg_current_wal_lsn()) !~ ('^0*' || timeline_id) from pg_control_checkpoint()") == "t"
+    system.fail_over(old)
+    old.boot()
+    system.lan.restore(old.host)
+    system.write(1)
+    system.wait_for_rows(100005)
+    assert untouched.copied_anew() == []
+
+
+def test_a_rewind_outlasts_its_idle_connection_and_saves_only_its_own_wal(stage):
+    system = Operated(stage)
+    old = system.ready_for_work()
+    for _ in range(3):
+        old.run("afloat", "move", "db", system.others(old)[0].name)
+        old = system.wait_until_ok()
+    untouched = UntouchedTable(system, old)
+    # The fork must lie beyond the WAL page of the last promotion.
+    system.write(1000)
+    # After the real program, the leader ends this node's sessions.
+    program = old.path("/usr/lib/postgresql/15/bin/pg_rewind")
+    program.rename(f"{program}.real")
+    sessions = "pg_stat_activity where application_name = 'afloat' and client_addr = inet_client_addr()"
+    program.write_text(f'#!/bin/sh -e\n"$0.real" "$@"\n'
+                       f'psql "${{3#*=}}" -tAc "select pg_terminate_backend(pid) from {sessions}" >> /var/lib/postgresql/ended\n')
+    program.chmod(0o755)
+    system.lan.silence(old.host)
+    system.sql(old, "set synchronous_commit = local; insert into judged values (-1)")
+    segment = system.sql(old, "select pg_walfile_name(pg_current_wal_lsn())")
+    wait_until(lambda: system.holder() in system.others(old), 30, "another leader", every=0.2)
+    system.lan.restore(old.host)
+    system.wait_for_rows(1000)
+    system.wait_until_ok()
+    assert "t" in old.path("/var/lib/postgresql/ended").read_text().split()
+    assert untouched.copied_anew() == []
+    saved = [file.name for file in old.path("/var/lib/postgresql/afloat/15-main/diverged").glob("*/*")]
+    with invariant():
+        assert segment in saved
+    assert saved == [segment]
