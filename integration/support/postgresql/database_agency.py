@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import os
 import socketserver
 import threading
 import time
@@ -17,6 +18,7 @@ import psycopg2
 from lab import Machine, invariant, wait_until
 from lab.agent import keygen
 from lab.database import DATA, PACKAGES, at_once, fill_cluster
+from lab.delay import delay
 from lab.lan import enter
 from lab.name_servers import Resolver, values
 from lab.site_web import PORT, fetch
@@ -27,6 +29,8 @@ from support.postgresql.database_afloat import package
 NAMES = [f"shop{number}" for number in range(100)]
 FILE = "/etc/afloat/afloat.yaml"
 TTL = 5
+# Milliseconds on each member's link in `opened()`. A round trip between two members takes four times as long.
+DELAY = int(os.environ.get("AFLOAT_AGENCY_DELAY", "0"))
 NAME = f"{{follows: db, requires: [{{pool: web}}], ttl: {TTL}s}}"
 CONFIGURATION = """
 cluster:
@@ -163,8 +167,8 @@ class Agency(SiteLab):
     def machine(self, site: Site) -> Machine:
         return self.machines[self.sites.index(site)]
 
-    def sql(self, site: Site, text: str) -> str:
-        return self.machine(site).run("runuser", "-u", "postgres", "--", "psql", "-qtAX", "-c", text).stdout.strip()
+    def sql(self, site: Site, text: str, check: bool = True) -> str:
+        return self.machine(site).run("runuser", "-u", "postgres", "--", "psql", "-qtAX", "-c", text, check=check).stdout.strip()
 
     @staticmethod
     def status(machine: Machine) -> str:
@@ -242,15 +246,23 @@ class Agency(SiteLab):
         finally:
             self.shops[site].start()
 
-    def stays_through(self, leader: Site, other: Site, *command: str) -> None:
-        """Runs a command on the leader, and checks that the other site is never promoted."""
+    def assert_one_leader(self, leader: Site, other: Site) -> None:
+        """During a cut between the sites: once the other site is promoted, the former leader acknowledges no write."""
+        if self.sql(other, "select pg_is_in_recovery()", check=False) == "f":
+            page = fetch(leader.inside, leader.address, f"/{next(self.numbers)}", body="")
+            with invariant():
+                assert (page.status, page.text) != (200, leader.name), "both sites have a primary that accepts writes"
+
+    def stays_through(self, leader: Site, other: Site, *command: str, is_manual: bool = False) -> None:
+        """Runs a command on the leader, and checks that the other site is never promoted. With manual failover no stall excuses that."""
         def promotions() -> int:
             return self.machine(other).run("journalctl", "-u", "afloat", "-o", "cat").stdout.count("this node is now the leader")
 
         before = promotions()
         self.machine(leader).run(*command, timeout=180)
         self.wait_for_writes()
-        assert self.sql(other, "select pg_is_in_recovery()") == "t" and promotions() == before
+        with invariant() if is_manual else contextlib.nullcontext():
+            assert self.sql(other, "select pg_is_in_recovery()") == "t" and promotions() == before
         self.wait_for(leader.name, NAMES[0])
 
     # Events at the leader's site. Each method returns when the other site has taken over and the fault has ended.
@@ -287,3 +299,20 @@ class Agency(SiteLab):
         self.wait_for_names(other)
         self.wait_for_writes()
         self.heal()
+
+
+@contextlib.contextmanager
+def opened(milliseconds: int = DELAY) -> Iterator[Agency]:
+    """A running agency, with this delay on each member's link."""
+    with Agency() as lab:
+        for host in lab.member_hosts if milliseconds else []:
+            delay(lab, host.network, milliseconds)
+        lab.open()
+        # The first connection also waits for ARP.
+        lab.berlin.inside.connect(lab.helsinki.address, 80).close()
+        began = time.monotonic()
+        lab.berlin.inside.connect(lab.helsinki.address, 80).close()
+        round_trip = (time.monotonic() - began) * 1000
+        print(f"round trip {round_trip:.0f} ms")
+        assert round_trip > 3 * milliseconds
+        yield lab
