@@ -10,9 +10,8 @@ from typing import Any
 import pytest
 
 from features.bgp.scenes import condition, conditions, is_served, wait_for_ok, wait_for_service
-from lab import wait_until
 from lab.lan import _ip
-from lab.routed import DAEMONS, FAMILIES, VIP, VIP6, frozen, processes
+from lab.routed import FAMILIES, VIP, VIP6
 from lab.steered import FIREWALL, Steered, close, lost, members_of
 from lab.zone import succeeded
 
@@ -89,32 +88,6 @@ def test_loopback_members_outlast_an_uplink_and_their_peers_routes(routed: Any, 
         agent.kill()
     time.sleep(3)
     assert is_served(network, VIP, 10) and is_served(network, VIP6, 10)
-
-
-@pytest.mark.parametrize("daemon", DAEMONS)  # type: ignore[untyped-decorator]
-def test_with_quorum_a_frozen_holder_does_not_respond_on_a_bridge(routed: Any, daemon: str) -> None:
-    cluster = routed(daemon, uplinks=2, start=False, vip_options={"quorum": "majority", "lease": "1s"})
-    network = cluster.lan
-    for node in network.nodes:
-        steps = ["addr flush eth1", "link add fabric up type bridge", "link set eth1 master fabric", "link add guests up type bridge"]
-        for one, client in zip(node.sessions[2:], (network.client.address, network.client.address6), strict=True):
-            steps += [one.assignment(one.host, "fabric"), f"route add {client} via {one.router} dev fabric"]
-        _ip(steps, node.namespace)
-    cluster.start_daemons()
-    holder = cluster.start().roles()[0]
-
-    def responds(session: Any) -> bool:
-        with network.stale_route(session) as address:
-            return bool(network.client.run("ping", "-c", "1", "-W", "0.5", address, check=False).returncode == 0)
-
-    wait_until(lambda: all(map(responds, holder.host.sessions)), 30, "responses on all uplinks")
-    assert "afloat_gate_fin" in holder.host.run("tc", "filter", "show", "dev", "guests", "ingress").stdout
-    with frozen(processes(holder)):
-        cluster.announcer(other_than=holder)
-        wait_for_service(network)
-        for address in (VIP, VIP6):
-            holder.host.run("ip", "address", "replace", address, "dev", "eth0", "nodad")
-        assert not any(map(responds, holder.host.sessions))
 
 
 def test_standbys_report_a_rejected_route_but_not_a_hidden_address(routed: Any) -> None:

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from features.bgp.scenes import conditions, daemons, is_served, wait_for_ok, wait_for_service
-from lab import Traffic, wait_until
+from lab import Traffic, invariant, wait_until
 from lab.routed import DAEMONS, VIP, VIP6, frozen, processes
 from lab.zone import succeeded
 
@@ -76,7 +76,8 @@ def test_with_quorum_a_frozen_holder_responds_on_no_uplink(routed):
         # The addresses would expire, and then the silence would prove nothing about the gate.
         for address in (VIP, VIP6):
             holder.host.run("ip", "address", "replace", address, "dev", "eth0", "nodad")
-        assert [session.name for session in holder.host.sessions if responds(session)] == []
+        with invariant():
+            assert [session.name for session in holder.host.sessions if responds(session)] == []
 
 
 def test_reloads_add_and_remove_bgp(routed):

@@ -1,8 +1,6 @@
 """A directory that a static route serves is alike and readable on all members, or `apply` says why not."""
 
-import pytest
-
-from lab import wait_until
+from lab import invariant, wait_until
 from lab.zone import refused, succeeded
 
 
@@ -14,7 +12,6 @@ def status(machine, path):
     return machine.run("curl", "-so", "/dev/null", "-w", "%{http_code}", f"http://127.0.0.1/{path}").stdout
 
 
-@pytest.mark.slow
 def test_modes_stray_files_and_a_wrong_root(machines):
     first, second = machines(2)
     succeeded(shell(first, "afloat init --vip 192.0.2.100 --app 8080"))
@@ -24,7 +21,10 @@ def test_modes_stray_files_and_a_wrong_root(machines):
     file.write_text(text)
     assert "permission to read www/e," in refused(shell(first, "mkdir -p www/e; echo e > www/e/x; chmod 750 www/e; afloat apply"))
     succeeded(shell(first, "afloat apply --watch 0 --force"))
-    assert status(second, "e/x") == "403"
+    unreadable = status(second, "e/x")
+    with invariant():
+        assert unreadable != "200"
+    assert unreadable == "403"
     succeeded(shell(first, "chmod 755 www/e; afloat apply --watch 0"))
     assert status(second, "e/x") == "200"
 
@@ -41,4 +41,5 @@ def test_modes_stray_files_and_a_wrong_root(machines):
 
     succeeded(shell(first, "afloat members remove n2"))
     wait_until(lambda: not second.path("/etc/afloat/www/e/x").exists(), 20, "the removal of the distributed file")
-    assert second.path("/etc/afloat/www/draft").exists()
+    with invariant():
+        assert second.path("/etc/afloat/www/draft").exists()
