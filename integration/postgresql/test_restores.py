@@ -30,7 +30,7 @@ def set_back(system, leader):
     assert system.sql(leader, "select count(*) from pg_stat_replication where state <> 'startup'") == "0"
     unwatched.run("systemctl", "start", "afloat")
     system.wait(lambda: all(one.get("fit") for one in members(leader) if one["name"] == unwatched.name), "the replica's report")
-    assert system.holder() is None
+    assert system.holders() == []
     assert "--accept-loss" in leader.run("afloat", "resume", "db", check=False).stderr
 
 
@@ -66,7 +66,7 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
     system.wait_for_status(second, "lacks acknowledged writes")
     # The third node may have more, so the restored one must not catch up and pass for complete.
     system.wait(lambda: "waits for a leader" in first.run("afloat", "events").stdout, "a refusal to follow a candidate")
-    assert system.holder() is None and system.rows(first) == 0
+    assert system.holders() == [] and system.rows(first) == 0
     third.boot()
     leader = system.wait_until_ok()
     system.wait_for_rows(1000)
@@ -104,7 +104,6 @@ def test_a_restore_that_pauses_at_its_target_is_not_chosen_before_its_end(stage)
     assert "paused until" in system.status(leader)
 
 
-@pytest.mark.slow
 def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
     system = Operated(stage)
     first = system.ready_for_work()
@@ -116,8 +115,9 @@ def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
     first.host.run("nft", "add table inet late; add chain inet late in { type filter hook input priority 0; }; "
                           f"add rule inet late in ip saddr {leader.host.address} tcp sport 5432 drop")
     system.write(100)
-    assert system.fail_over(leader) is complete
-    system.assert_rows(complete, 100)
+    successor = system.fail_over(leader)
+    system.assert_rows(successor, 100)
+    assert successor is complete
 
     first.host.run("nft", "delete table inet late")
     complete.run("runuser", "-u", "postgres", "--", "psql", "-X", "template1", "-c", "drop database postgres with (force)")
