@@ -137,7 +137,8 @@ class Agency(SiteLab):
 
     def open(self) -> None:
         files = {"cluster.key": keygen(), "sites.key": self.key, "apply.key": keygen(), "afloat.yaml": CONFIGURATION}
-        self.machines = [Machine(host, PACKAGES, [Volume(Path(host.directory) / "data.img", DATA)], package()) for host in self.member_hosts]
+        self.machines = [Machine(host, PACKAGES, [Volume(Path(host.directory) / "data.img", DATA)], package())
+                         for host in self.member_hosts]
 
         def install(machine: Machine) -> None:
             machine.boot()
