@@ -19,7 +19,7 @@ import tempfile
 import threading
 import time
 
-from . import groups
+from . import groups, interfaces
 from .crashes import assert_no_crash
 
 PREFIX = "192.0.2"
@@ -127,13 +127,15 @@ class Host:
 
     def addresses(self):
         """IPv4 addresses on eth0 now, without their prefix lengths."""
-        output = self.run("ip", "-4", "-o", "addr", "show", "dev", "eth0").stdout
-        return [field.split("/")[0] for field in re.findall(r"inet (\S+)", output)]
+        return self._addresses(socket.AF_INET)
 
     def addresses6(self):
         """Global IPv6 addresses on eth0 now, without their prefix lengths."""
-        output = self.run("ip", "-6", "-o", "addr", "show", "dev", "eth0", "scope", "global").stdout
-        return [field.split("/")[0] for field in re.findall(r"inet6 (\S+)", output)]
+        return self._addresses(socket.AF_INET6)
+
+    def _addresses(self, family: int) -> list[str]:
+        with self.socket(socket.SOCK_RAW, socket.AF_NETLINK, socket.NETLINK_ROUTE) as netlink:
+            return interfaces.addresses(netlink, "eth0", family)
 
     def has(self, address):
         """Whether an address of either family is on eth0 now."""
