@@ -4,7 +4,7 @@ internal import Primitives
 
 extension ServerStatus {
   /// Its fields in their order. What a newer version adds comes last.
-  var row: MessageValue {
+  package var row: MessageValue {
     .array([
       .text(name), .unsigned(UInt64(endpoint.address.family.rawValue)), .unsigned(endpoint.address.high),
       .unsigned(endpoint.address.low), .unsigned(UInt64(endpoint.port)), .text(state.rawValue), .integer(Int64(weight)),
@@ -15,7 +15,7 @@ extension ServerStatus {
   }
 
   /// Nil if it is none.
-  init?(row: MessageValue) {
+  package init?(row: MessageValue) {
     guard case .array(let fields) = row, fields.count >= 12, case .text(let name) = fields[0],
       case .unsigned(let family) = fields[1], case .unsigned(let high) = fields[2], case .unsigned(let low) = fields[3],
       case .unsigned(let port) = fields[4], case .text(let stateName) = fields[5],

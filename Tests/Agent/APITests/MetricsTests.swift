@@ -1,13 +1,12 @@
 // GET /metrics: every line is one of the text format, families are whole, histograms add up.
 
+import API
 import APIModel
 import AgentKit
 import Control
 import Primitives
 import Settings
 import Testing
-
-@testable import API
 
 struct MetricsTests {
   private func sources() throws -> APISources {

@@ -1,12 +1,17 @@
 // Which keys a running agent takes over, and which would leave it alone.
 
 import Agent
+import Agent
+import Control
+import Cryptography
+import Primitives
+import Testing
 import Control
 import Cryptography
 import Primitives
 import Testing
 
-@testable import Agent
+import Agent
 
 @Suite struct ReloadKeysTests {
   private static let old = [UInt8](repeating: 1, count: 32)

@@ -1,14 +1,13 @@
 // Switches that operators made, and configurations that have no place for them.
 
 import API
+import Agent
 import AgentKit
 import Control
 import Intents
 import Primitives
 import Settings
 import Testing
-
-@testable import Agent
 
 struct SwitchTests {
   private func configuration(_ routes: [String], mode: String = "http", pools: [String] = ["app", "green"]) throws

@@ -1,9 +1,8 @@
 // Servers of a status, which travel in rows.
 
+import Control
 import Primitives
 import Testing
-
-@testable import Control
 
 @Suite("A status of the balancer")
 struct StatusRowTests {
@@ -42,7 +41,7 @@ struct StatusRowTests {
     let pool = MessageValue.map([
       "name": .text("app"), "isBeingLookedUp": .bool(false), "rows": .array([.array(fields)]),
     ])
-    #expect(throws: DecodingError.self) { try PoolStatus(from: MessageDecoding(value: pool, codingPath: [])) }
+    #expect(throws: DecodingError.self) { try MessageCoding.decode(PoolStatus.self, from: pool) }
   }
 
   @Test("refuses addresses and ports that are none")

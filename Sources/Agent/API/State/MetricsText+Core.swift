@@ -2,8 +2,8 @@
 // they may be added, not changed. Times are in seconds, sizes in bytes; histograms have a bound per doubling.
 
 internal import APIModel
-internal import AgentKit
-internal import Control
+package import AgentKit
+package import Control
 internal import Primitives
 
 extension MetricsText {
@@ -11,7 +11,7 @@ extension MetricsText {
   /// Bounds of histograms: those of every eighth latency bucket, from 128 µs to 67 s.
   private static let bounds = (2...21).map { $0 * 8 }
 
-  init(_ sources: APISources, _ figures: BalancerFigures?) {
+  package init(_ sources: APISources, _ figures: BalancerFigures?) {
     self.init()
     node(sources)
     cluster(sources)

@@ -2,13 +2,13 @@
 // cluster. Keys are exchanged by way of both.
 
 internal import AgentKit
-internal import Control
+package import Control
 internal import Cryptography
-internal import Primitives
+package import Primitives
 
-enum ReloadKeys {
+package enum ReloadKeys {
   /// As heartbeats call them.
-  static func names(of keys: [[UInt8]]) -> [UInt32] {
+  package static func names(of keys: [[UInt8]]) -> [UInt32] {
     keys.map { HeartbeatAuthenticator(clusterKeys: [$0]).signingKeyID }
   }
 
@@ -16,7 +16,7 @@ enum ReloadKeys {
   ///   - members: as the elector reports them.
   ///   - accepted: the keys that members say to accept. Of the others only what was heard of them tells.
   /// - Returns: Why the keys cannot be taken over, with what to do instead; nil if they can.
-  static func obstacle(
+  package static func obstacle(
     from before: ElectorConfiguration, to after: ElectorConfiguration, members: [MemberStatus],
     accepted: [NodeName: [UInt32]] = [:]
   ) -> String? {

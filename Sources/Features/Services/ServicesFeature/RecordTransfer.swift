@@ -1,11 +1,11 @@
 // Voters change in two steps, and between them what the old voters know of a service's leader has to reach the new ones: else a majority
 // of the new ones could forget who led last. Whoever is about to finish the change asks first and then tells.
 
-internal import Primitives
-internal import Quorum
-internal import Services
+package import Primitives
+package import Quorum
+package import Services
 
-struct RecordTransfer {
+package struct RecordTransfer {
   /// Of the document that names both lists.
   let lists: VoterLists
   let ballot: Ballot
@@ -13,7 +13,7 @@ struct RecordTransfer {
   private var known: [NodeName: StampedRecord?] = [:]
   private var kept: [NodeName: Stamp] = [:]
 
-  init(_ lists: VoterLists, _ ballot: Ballot) {
+  package init(_ lists: VoterLists, _ ballot: Ballot) {
     self.lists = lists
     self.ballot = ballot
   }
@@ -24,7 +24,7 @@ struct RecordTransfer {
     return known.values.compactMap(\.self).max { $0.stamp < $1.stamp }
   }
 
-  mutating func hear(_ message: ServiceMessage, from node: NodeName) {
+  package mutating func hear(_ message: ServiceMessage, from node: NodeName) {
     switch message {
     case .known(let record): known[node] = .some(record)
     case .kept(let stamp): kept[node] = stamp
@@ -33,7 +33,7 @@ struct RecordTransfer {
   }
 
   /// The next message to everybody; nil when the new voters know the record, or when there is none.
-  var question: ServiceMessage? {
+  package var question: ServiceMessage? {
     switch newest {
     case nil: .ask
     case .some(nil): nil

@@ -3,7 +3,7 @@
 import Primitives
 import Quorum
 import Services
-@testable import ServicesFeature
+import ServicesFeature
 import Testing
 
 @Suite struct `Between two lists of voters` {
