@@ -181,11 +181,15 @@ class Daemon:
             process.kill()
             process.wait(10)
 
+    def _is_ready(self) -> bool:
+        """Asked once the socket exists."""
+        return True
+
     def _spawn(self, socket: Path, *command: str) -> None:
         socket.unlink(missing_ok=True)
         process = self.host.start(*command, log="routing.log")
         self.processes.append(process)
-        wait_until(lambda: socket.exists() or process.poll() is not None, 30, f"the socket {socket}")
+        wait_until(lambda: (socket.exists() and self._is_ready()) or process.poll() is not None, 30, f"the daemon at {socket}")
         if process.poll() is not None:
             raise RuntimeError(f"{self.host.name}: the daemon did not start: {Path(self.host.directory, 'routing.log').read_text()}")
 
@@ -211,6 +215,10 @@ class Bird(Daemon):
 
     def start(self) -> None:
         self._spawn(self.socket, "/usr/sbin/bird", "-f", "-c", str(self.file), "-s", str(self.socket))
+
+    def _is_ready(self) -> bool:
+        # BIRD opens its socket before it reads its file, and exits if the file changes during that read.
+        return "Daemon is up and running" in self.ask("show status")
 
     def ask(self, command: str) -> str:
         return subprocess.run(["/usr/sbin/birdc", "-s", self.socket, command], capture_output=True, text=True, timeout=30).stdout
