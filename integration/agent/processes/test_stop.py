@@ -5,6 +5,7 @@ import os
 import signal
 import threading
 import time
+from pathlib import Path
 
 import pytest
 
@@ -152,11 +153,12 @@ class Dripping:
 LENGTH = 25
 
 
-def answer(_, peer):
-    """Takes two and a half seconds."""
+def answer(server, peer):
+    """Holds back the rest of the body until the test allows it, so a stop lasts as long as the test needs."""
     peer.until(b"\r\n\r\n")
-    peer.send(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % LENGTH)
-    for _ in range(LENGTH):
+    peer.send(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\nxx" % LENGTH)
+    server.may_finish.wait()
+    for _ in range(LENGTH - 2):
         peer.send(b"x")
         time.sleep(0.1)
 
@@ -165,15 +167,22 @@ class Pair:
     """Two nodes with a VIP; `giver` has it."""
 
     def __init__(self, lan, server):
-        self.lan = lan
+        self.lan, self.server = lan, server
+        # No node fails here. A stall of the host beyond the detection time would shut the holder's gate, which drops SYNs.
         self.cluster = Cluster(
-            lan, backends=[Dripping(server)], pool_options={"check": "none"}, extra=["balancer: {stop_timeout: 8s}"],
+            lan, backends=[Dripping(server)], pool_options={"check": "none"}, extra=["balancer: {stop_timeout: 30s}"],
+            heartbeat="100ms", cluster={"dead_after": 10},
             vip_options={"prefer": "[n1, n2]", "failback": "at_once"})
         self.cluster.start()
         self.giver, self.other = self.cluster["n1"], self.cluster["n2"]
         wait_until(lambda: all(agent.holder() == "n1" for agent in self.cluster.agents), 20, "one holder")
         wait_until(self.serves, 15, "service")
-        time.sleep(1)
+        for agent in self.cluster.agents:
+            wait_until(lambda agent=agent: "n2" in agent.query("vips")[0]["eligible"], 15, "an eligible successor")
+
+    def log_of_stop(self):
+        """The giver's log, from the start of its stop. It is empty before that."""
+        return Path(self.giver.log).read_text().partition("event=agent_stopping")[2]
 
     def serves(self):
         try:
@@ -193,10 +202,12 @@ class Pair:
 def pair():
     with Lan(nodes=2, backends=1) as lan:
         server = Server(lan.backends[0], answer)
+        server.may_finish = threading.Event()
         pair = Pair(lan, server)
         try:
             yield pair
         finally:
+            server.may_finish.set()
             pair.cluster.stop()
             server.close()
 
@@ -206,6 +217,7 @@ def test_what_is_in_flight_through_a_vip_finishes_too(pair):
     pair.giver.process.send_signal(signal.SIGTERM)
     wait_until(lambda: pair.other.holder() == "n2", 5, "the other to have the VIP")
     assert pair.giver.running()
+    pair.server.may_finish.set()
     for client in clients:
         client.take(LENGTH - 2)
     assert pair.giver.process.wait(10) == 0
@@ -217,10 +229,13 @@ def test_a_node_that_stops_takes_no_vip_when_its_drain_ends(pair):
     wait_until(lambda: pair.other.holder() == "n2", 5, "the other to have the VIP")
     client = pair.asked(pair.giver.host.address)
     pair.giver.process.send_signal(signal.SIGTERM)
-    time.sleep(0.3)
+    wait_until(pair.log_of_stop, 10, "the start of the stop")
     assert pair.other.afloat("undrain", "n1").returncode == 0
+    wait_until(lambda: "event=undrained" in pair.log_of_stop(), 10, "the end of the drain on the stopping node")
+    pair.server.may_finish.set()
     for _ in range(15):
         assert pair.serves() and pair.other.holder() == "n2"
         time.sleep(0.1)
     client.take(LENGTH - 2)
     assert pair.giver.process.wait(10) == 0
+    assert "event=vip_gained" not in pair.log_of_stop()
