@@ -10,7 +10,8 @@ from typing import Any
 from lab.measure import AnswerWatch, Probe
 
 WEB, MAIL, WEB6 = "192.0.2.100", "192.0.2.101", "2001:db8::100"
-# The probe asks twice a millisecond. Lost probes are counted, since a busy machine stretches times but loses nothing.
+# The probe asks twice a millisecond. Lost probes are counted, since a busy machine loses none while an address stays on its node.
+# A move between nodes loses them until the successor runs, so a test with a move needs the machine to itself.
 PROBES_IN_10_MS = 20
 
 

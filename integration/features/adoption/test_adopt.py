@@ -78,7 +78,8 @@ def test_the_whole_way_from_keepalived_and_haproxy(stage):
     assert stranger.poll() is None
 
 
-def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
+def undo_with_open_listeners(stage, holder):
+    """n1 is the VIP's home, and `holder` names the node that has the VIP when the undo begins."""
     cluster, _ = beside(stage, [instance(1, f"{WEB}/24", priority) for priority in (200, 50)], backends=1)
     n1, n2 = cluster.start().agents
     wait_until_ready(n2)
@@ -86,10 +87,22 @@ def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     adopt(n2)
     wait_until(lambda: n1.server_states() == n2.server_states() == {"b1": "up"}, every=0.2)
     cluster.give_time_to_settle()
-    # The VIP goes to the node whose balancer serves first, and the undoing brings it back.
-    with served(cluster.lan, {WEB: [n1.host] if cluster.wait_for_holder() is n1 else [n2.host, n1.host]}):
+    # The VIP has gone to the node whose balancer served first, which may be either.
+    if wait_until(cluster.agreed, what="an agreed holder").name != holder:
+        assert n1.afloat("move", "web", holder).returncode == 0
+        wait_until(lambda: cluster.agreed() is cluster[holder], what=f"the move to {holder}")
+    with served(cluster.lan, {WEB: [n1.host] if holder == "n1" else [n2.host, n1.host]}):
         adopt(n2, "--undo")
     assert "vip_gained" not in Path(n2.log).read_text().split("to undo the adoption")[1]
+
+
+def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
+    undo_with_open_listeners(stage, holder="n1")
+
+
+def test_an_undoing_brings_the_vip_back_from_a_backup(stage):
+    """The move is a real gap, which any stall of the successor prolongs."""
+    undo_with_open_listeners(stage, holder="n2")
 
 
 @pytest.mark.alone
