@@ -88,9 +88,17 @@ class Browser:
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.text(selector)} {self._call('se/log', type='browser')}") from None
 
-    def click(self, selector: str) -> None:
+    def _element(self, selector: str) -> str:
         (element,) = self._call("element", using="css selector", value=selector).values()
-        self._call(f"element/{element}/click")
+        return f"element/{element}"
+
+    def click(self, selector: str) -> None:
+        """Aims at a point, and misses without an error if the page's layout shifts meanwhile."""
+        self._call(f"{self._element(selector)}/click")
+
+    def type_into(self, selector: str, keys: str) -> None:
+        """Focuses the element wherever it is, and presses the keys."""
+        self._call(f"{self._element(selector)}/value", text=keys)
 
     def press(self, keys: str) -> None:
         strokes = [{"type": kind, "value": key} for key in keys for kind in ("keyDown", "keyUp")]

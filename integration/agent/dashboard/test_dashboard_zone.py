@@ -17,7 +17,9 @@ def site():
 
 @pytest.fixture(scope="module")
 def crowd(site):
-    return Crowd(site, 1000)
+    made = Crowd(site, 1000)
+    site.wait_until_serving(made.names)
+    return made
 
 
 def test_nothing_is_shown_without_the_token(site, page):
@@ -65,8 +67,7 @@ def test_the_servers_of_the_zone_are_listed_page_by_page(site, page, crowd):
     assert page.focused() == "Next page" and page.text('#zone td[data-label="Labels"]') == "app"
     page.inspect("zone-servers")
     page.inspect("zone-servers-phone-dark", PHONE, "dark")
-    page.click('[aria-label="Name starts with"]')
-    page.press(crowd.names[876])
+    page.type_into('[aria-label="Name starts with"]', crowd.names[876])
     page.wait_for("#zone tbody tr", crowd.names[876])
     assert page.text("#zone tbody").count("web-") == 1
     assert page.value("document.querySelectorAll('#zone button[aria-disabled]').length") == 2
