@@ -15,7 +15,8 @@ enum Optimized {
   case inRelease
   /// For the inner loops of simulations and property tests, which would run many times longer in a debug build.
   case always
-  /// For code that runs once for a typed command, or mostly waits for a web API. It then compiles in a fifth of the time.
+  /// For code that runs once for a typed command, or mostly waits, and never loops over many bytes. It then compiles in a quarter
+  /// of the time. Looking up a type by its name would search all protocol conformances, so the compiler is told to avoid that.
   case never
   /// For code that is mostly the coding of messages, and is loaded by the elector and the balancer.
   case forSize
@@ -28,7 +29,12 @@ enum Optimized {
     case .always: [.unsafeFlags(["-O"], .when(configuration: .debug))]
     case .forSize: [.unsafeFlags(["-Osize", "-Xfrontend", "-function-sections"], .when(configuration: .release))]
     case .byFunction: [.unsafeFlags(["-Xfrontend", "-function-sections"], .when(configuration: .release))]
-    case .never: [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+    case .never:
+      [
+        .unsafeFlags(
+          ["-Onone", "-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"],
+          .when(configuration: .release))
+      ]
     }
   }
 }
@@ -78,7 +84,7 @@ let targets: [[Target]] = [
       module("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
       module("Neighbours", ["Kernel", "Primitives", "Wire"]),
       module("TLS", ["COpenSSL", "Primitives", "Control"]),
-      module("WebAPI", ["CCurl", "CExpat", "Control", "Kernel", "Primitives"]),
+      module("WebAPI", ["CCurl", "CExpat", "Control", "Kernel", "Primitives"], optimized: .never),
       tests("PrimitivesTests", ["Primitives"]),
       tests("PatternsTests", ["Patterns"]),
       tests("WebAPITests", ["WebAPI"]),
@@ -221,7 +227,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "PostgreSQL", "Primitives",
           "Quorum", "Services", "Settings", .product(name: "Logging", package: "swift-log"),
-        ]),
+        ], optimized: .never),
       tests(
         "ServicesFeatureTests",
         [
@@ -262,7 +268,7 @@ let targets: [[Target]] = [
   layer(
     "Features/Certificates",
     [
-      module("ACME", ["Primitives"]),
+      module("ACME", ["Primitives"], optimized: .never),
       module("Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"]),
       module(
         "ACMEClient",
@@ -290,7 +296,7 @@ let targets: [[Target]] = [
           "APIModel", "AgentKit", "AlertDelivery", "Alerts", "Control", "Kernel", "Primitives", "Settings",
           .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
       tests(
         "AlertsFeatureTests",
         ["API", "APIModel", "AgentKit", "Alerts", "AlertsFeature", "Control", "Primitives", "Settings"]),
@@ -300,7 +306,7 @@ let targets: [[Target]] = [
     "Features/Cloud",
     [
       tests("CloudClientTests", ["Cloud", "CloudClient", "Control", "Primitives", "WebAPI"]),
-      module("CloudClient", ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"]),
+      module("CloudClient", ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"], optimized: .never),
       module("Cloud", ["Primitives"], optimized: .always),
       tests("CloudFeatureTests", ["APIModel", "Cloud", "CloudFeature", "Control", "Primitives", "Simulator"]),
       module(
@@ -309,7 +315,7 @@ let targets: [[Target]] = [
           "APIModel", "AgentKit", "Cloud", "CloudClient", "Control", "Intents", "Kernel", "Primitives", "Settings",
           .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
     ]),
   layer(
     "Features/Paths",
@@ -321,7 +327,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Fitness", "Kernel", "Paths", "Primitives", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
     ]),
   layer(
     "Features/Steering",
@@ -332,7 +338,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Fitness", "Intents", "Kernel", "Primitives",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
     ]),
   layer(
     "Features/Direct",
@@ -357,7 +363,7 @@ let targets: [[Target]] = [
           "APIModel", "AgentKit", "BGP", "Control", "Kernel", "Primitives", "Settings",
           .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
     ]),
   layer(
     "Features/Adoption",
@@ -367,7 +373,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Kernel", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
       tests("AdoptionFeatureTests", ["APIModel", "AdoptionFeature", "Control", "Primitives"]),
     ]),
   layer(

@@ -90,10 +90,9 @@ extension FirstFile {
   private static func database(for network: AddressPrefix) throws -> Purpose {
     let result = try? Program.run(
       "/usr/bin/pg_lsclusters", arguments: ["--no-header"], limit: 65_536, timeout: .seconds(20))
-    let rows = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n").map {
-      $0.split(separator: " ")
-    }
-    .filter { $0.count >= 6 && UInt16($0[2]) != nil }
+    let lines: [Substring] = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n")
+    var rows: [[Substring]] = lines.map { $0.split(separator: " ") }
+    rows.removeAll { $0.count < 6 || UInt16($0[2]) == nil }
     guard rows.count == 1, let port = UInt16(rows[0][2]) else {
       throw ChangeStatus.refused.failure(
         "--postgresql needs exactly one database cluster, but pg_lsclusters lists \(rows.count) "

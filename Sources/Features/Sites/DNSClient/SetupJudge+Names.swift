@@ -78,14 +78,16 @@ extension SetupJudge {
     guard plan.mode != .delegation || facts.isDelegated(dns.zone) else {
       return [.note("name lookups are skipped until the DNS zone is delegated, to avoid negative caching")]
     }
-    return dns.names.flatMap { name in
-      let own =
-        plan.mode == .healthChecks || dns.update?.provider?.kind == .cloudflare
-        ? [hosted(name, resolver)] : [answer(name, resolver)]
-      let needsAlias = plan.mode != .healthChecks && name.alias != name.fullName
-      return own + (needsAlias ? [alias(name, resolver)] : []) + name.bare.map { bare($0, resolver) }
-        + hosts(of: name, resolver) + displaced(by: name, resolver)
+    let isHosted: Bool = plan.mode == .healthChecks || dns.update?.provider?.kind == .cloudflare
+    var findings: [SetupFinding] = []
+    for name in dns.names {
+      findings.append(isHosted ? hosted(name, resolver) : answer(name, resolver))
+      if plan.mode != .healthChecks && name.alias != name.fullName { findings.append(alias(name, resolver)) }
+      findings += name.bare.map { bare($0, resolver) }
+      findings += hosts(of: name, resolver)
+      findings += displaced(by: name, resolver)
     }
+    return findings
   }
 
   private func hosts(of name: DNSConfiguration.Name, _ resolver: Endpoint) -> [SetupFinding] {

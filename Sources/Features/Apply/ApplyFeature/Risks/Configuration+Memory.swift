@@ -35,9 +35,13 @@ extension Configuration {
 
 extension ListenerConfiguration {
   fileprivate var securityHeaders: Set<String> {
-    Set(
-      routes.flatMap { $0.responseFields.set + $0.responseFields.add }.filter {
-        $0.name.lowercased() == "strict-transport-security"
-      }.map(\.value))
+    var values: Set<String> = []
+    for route in routes {
+      for field in route.responseFields.set + route.responseFields.add
+      where field.name.lowercased() == "strict-transport-security" {
+        values.insert(field.value)
+      }
+    }
+    return values
   }
 }
