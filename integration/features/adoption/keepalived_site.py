@@ -7,11 +7,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from lab import invariant
 from lab.measure import AnswerWatch, Probe
 
 WEB, MAIL, WEB6 = "192.0.2.100", "192.0.2.101", "2001:db8::100"
 # The probe asks twice a millisecond. Lost probes are counted, since a busy machine loses none while an address stays on its node.
-# A move between nodes loses them until the successor runs, so a test with a move needs the machine to itself.
+# A move between nodes loses them until the successor runs, so a test with a move needs a quiet machine.
 PROBES_IN_10_MS = 20
 
 
@@ -33,8 +34,11 @@ def copies(host: Any, address: str) -> list[str]:
 
 
 @contextlib.contextmanager
-def served(lan: Any, holders: dict[str, Sequence[Any]]) -> Iterator[None]:
-    """Meanwhile each address is answered without a gap, by these hosts in this order and by no other."""
+def served(lan: Any, holders: dict[str, Sequence[Any]], exclusive: Sequence[str] = ()) -> Iterator[None]:
+    """Meanwhile each address is answered without a gap, by these hosts in this order and by no other.
+
+    A VIP with a quorum is `exclusive`: an answer of another host is a violation.
+    """
     with contextlib.ExitStack() as stack:
         probes = {one: stack.enter_context(Probe(lan.client, one)) for one in holders}
         watches = {one: stack.enter_context(AnswerWatch(lan.client, one, lan.nodes, 0.004)) for one in holders if "." in one}
@@ -48,4 +52,6 @@ def served(lan: Any, holders: dict[str, Sequence[Any]]) -> Iterator[None]:
         for address, watch in watches.items():
             watch.stop()
             turns = [mac for mac, _ in itertools.groupby(answer[1] for answer in watch.answers())]
+            with invariant():
+                assert address not in exclusive or set(turns) <= {host.mac() for host in holders[address]}, address
             assert turns == [host.mac() for host in holders[address]], address

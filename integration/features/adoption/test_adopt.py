@@ -100,13 +100,13 @@ def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     undo_with_open_listeners(stage, holder="n1")
 
 
+@pytest.mark.quiet
 def test_an_undoing_brings_the_vip_back_from_a_backup(stage):
     """The move is a real gap, which any stall of the successor prolongs."""
     undo_with_open_listeners(stage, holder="n2")
 
 
-@pytest.mark.alone
-@pytest.mark.slow
+@pytest.mark.quiet
 def test_each_node_holds_some_and_gets_them_back(stage):
     files = [instance(1, WEB, first) + instance(2, f"{MAIL}/24", second) + instance(3, WEB6, second)
              for first, second in ((250, 100), (100, 250), (20, 20))]
@@ -114,7 +114,7 @@ def test_each_node_holds_some_and_gets_them_back(stage):
     cluster, _ = beside(stage, files, ipv6=True, vips=vips)
     n1, n2, n3 = cluster.start().agents
     wait_until_ready(n3)
-    with served(cluster.lan, {WEB: [n1.host, n3.host, n1.host], MAIL: [n2.host], WEB6: [n2.host]}):
+    with served(cluster.lan, {WEB: [n1.host, n3.host, n1.host], MAIL: [n2.host], WEB6: [n2.host]}, exclusive=[MAIL]):
         adopt(n3)
         assert [len(copies(host, WEB)) for host in cluster.lan.nodes] == [1, 0, 0]
         cluster.give_time_to_settle()
