@@ -19,7 +19,8 @@ NETWORK = "192.0.2.0/24"
 DATA = "/var/lib/postgresql"
 # The major version of PostgreSQL in the machines' Debian release.
 VERSION = "17" if release() == "trixie" else "15"
-PACKAGES = (f"postgresql-{VERSION}", "sudo")
+# One list serves all tests, because each other list makes the lab install PostgreSQL again.
+PACKAGES = (f"postgresql-{VERSION}", "pgbackrest", "sudo")
 JUDGE_MAY_CONNECT = f"host postgres judge {NETWORK} trust"
 # Every row says which server wrote it, in which of its reigns.
 TABLE = r"""

@@ -12,10 +12,6 @@ from support.postgresql.database_archive import REPOSITORY, Archive, pgbackrest
 PAGE = ROOT / "docs/guides/postgresql-backup.md"
 
 
-class WithPgBackRest(Afloat):
-    packages = ("pgbackrest",)
-
-
 class Guide:
     def __init__(self, system):
         self.system = system
@@ -55,7 +51,7 @@ def lose_everything_but_the_configuration(system):
 
 def test_backup_and_both_restores_work_as_the_guide_says(stage):
     lan = stage.lan(nodes=3, clients=0)
-    system = WithPgBackRest(lan, profile="vm")
+    system = Afloat(lan, profile="vm")
     archive = Archive(Path(lan.directory) / "repository")
     for machine in system.machines:
         archive.attach(machine)

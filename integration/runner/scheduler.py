@@ -10,7 +10,7 @@ from .process import JobProcess
 
 CORES = len(os.sched_getaffinity(0))
 # Shared jobs get this share of the processors, on average. Background jobs use the rest.
-SHARE = 0.85
+SHARE = 0.8
 # Labs share the kernel's tables of neighbours and its lock on network devices, so their number has a limit.
 LANES = 12
 QUIET_LANES = 3

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from lab import Backend, pki, wait_until
+from lab.database import PACKAGES
 from support import ROOT
 
 FIVE_COMMANDS_SECONDS = 60
@@ -60,7 +61,7 @@ def test_the_tutorial_works_as_written(machines):
 
 
 def test_the_third_join_starts_the_database(machines):
-    first, second, witness = machines(3, packages=["postgresql"])
+    first, second, witness = machines(3, packages=PACKAGES)
     shell(first, "runuser -u postgres -- psql -c 'create table kept as select 7 as number'")
     shell(first, "afloat init --vip 192.0.2.101 --postgresql")
     shell(second, shell(first, "afloat invite --member"))

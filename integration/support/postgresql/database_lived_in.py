@@ -75,7 +75,6 @@ PREPARE = "begin; insert into orders values (1); prepare transaction 'order';"
 class LivedIn(Afloat):
     """The first three nodes of the lab are the members. Further nodes are `spares`, which are switched off until they join."""
 
-    packages: tuple[str, ...] = ("pgbackrest",)
     wal_directory = WAL
 
     def __init__(self, lan: Any, profile: str = "vm") -> None:
