@@ -61,6 +61,8 @@ class System(ABC):
     # Seconds after which it has noticed any failure.
     notices_within: float
     packages: tuple[str, ...] = ()
+    # Debian's wrapper finds a cluster on another port, but takes four times the CPU time of the program itself.
+    psql = f"/usr/lib/postgresql/{VERSION}/bin/psql"
     # Not a link: the lab would follow one into its own file system.
     wal_directory = f"{DATA}/{VERSION}/main/pg_wal"
 
@@ -120,8 +122,8 @@ class System(ABC):
 
     def sql(self, machine: Machine, text: str, check: bool = True) -> str:
         """Rows that PostgreSQL on this machine answers, as its superuser."""
-        return machine.run("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "psql", "-qtAX", "-v", "ON_ERROR_STOP=1",
-                           "-f", "-", stdin=text, check=check).stdout.strip()
+        return machine.run("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", self.psql, "-qtAX", "-v",
+                           "ON_ERROR_STOP=1", "-f", "-", stdin=text, check=check).stdout.strip()
 
     def holders(self) -> list[Machine]:
         """The machines that have the VIP. They are read in turn, so two in the list may be the two ends of a move."""

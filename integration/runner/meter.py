@@ -28,12 +28,11 @@ class Meter:
         """The first words of a command that runs in the group."""
         return ["sh", "-c", 'echo $$ > "$0"; exec "$@"', str(self._group / "cgroup.procs")] if self._group else []
 
-    def finish(self) -> float:
-        """Removes the group, and returns its CPU seconds."""
-        if self._group is None:
-            return 0
-        used = re.search(r"^usage_usec (\d+)", (self._group / "cpu.stat").read_text(), re.MULTILINE)
-        for directory, _, _ in os.walk(self._group, topdown=False):
+    def cpu_seconds(self) -> float:
+        used = self._group and re.search(r"^usage_usec (\d+)", (self._group / "cpu.stat").read_text(), re.MULTILINE)
+        return int(used[1]) / 1e6 if used else 0
+
+    def remove(self) -> None:
+        for directory, _, _ in os.walk(self._group, topdown=False) if self._group else ():
             with contextlib.suppress(OSError):
                 os.rmdir(directory)
-        return int(used[1]) / 1e6 if used else 0

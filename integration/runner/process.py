@@ -6,14 +6,17 @@ import signal
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 from . import ROOT
-from .jobs import Case, Job, Load, Outcome, Result, cases_of
+from .jobs import Case, Cost, Job, Load, Outcome, Result, cases_of
 from .meter import Meter
 
 # Seconds between SIGINT and SIGKILL, in which a test removes its lab.
 GRACE = 20
+# A job's first seconds say little about its need for CPU time.
+SET_UP = 15
 
 
 def log_of(job: Job, directory: Path) -> Path:
@@ -36,7 +39,8 @@ class JobProcess:
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen(
                 [*self._meter.launcher(), "env", "--default-signal", "chrt", policy, "0", *job.command], cwd=ROOT,
-                env={**os.environ, **job.environment}, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
+                env={**os.environ, **job.environment}, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
+                start_new_session=True)
         if job.load is Load.BACKGROUND:
             # Where the kernel groups processes by session, only the priority of the whole session counts.
             with contextlib.suppress(OSError):
@@ -44,6 +48,11 @@ class JobProcess:
 
     def seconds(self) -> float:
         return time.monotonic() - self._began
+
+    def observed(self) -> Job:
+        """The job with its cost so far, if that is higher than expected. Idle clusters compute too, so an overload feeds itself."""
+        cost = Cost(self.seconds(), self._meter.cpu_seconds()) if self.seconds() > SET_UP else self.job.cost
+        return replace(self.job, cost=cost) if cost.cores > self.job.cost.cores else self.job
 
     def has_ended(self) -> bool:
         """Also ends a process that is over its limit."""
@@ -61,7 +70,8 @@ class JobProcess:
             self._signal(signal.SIGKILL)
         _, status, usage = os.wait4(self._process.pid, 0)
         self._process.returncode = os.waitstatus_to_exitcode(status)
-        self._cpu_seconds = max(self._meter.finish(), usage.ru_utime + usage.ru_stime)
+        self._cpu_seconds = max(self._meter.cpu_seconds(), usage.ru_utime + usage.ru_stime)
+        self._meter.remove()
         return True
 
     def poll(self) -> Outcome | None:

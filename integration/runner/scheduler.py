@@ -10,13 +10,13 @@ from .process import JobProcess
 
 CORES = len(os.sched_getaffinity(0))
 # Shared jobs get this share of the processors, on average. Background jobs use the rest.
-SHARE = 0.8
+SHARE = 0.85
 # Labs share the kernel's tables of neighbours and its lock on network devices, so their number has a limit.
 LANES = 12
 QUIET_LANES = 3
 # Seconds between two starts, because a lab needs most of its CPU time at first.
 STAGGER = 0.3
-POLL_INTERVAL = 0.05
+POLL_INTERVAL = 0.1
 
 # It gets the pending jobs, and the running ones with their seconds so far.
 Observer = Callable[[Sequence[Job], Sequence[tuple[Job, float]]], None]
@@ -59,7 +59,7 @@ def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None],
     try:
         while True:
             if not running or running[-1].seconds() >= STAGGER:
-                if job := next_job([one for one in pending if succeeded.issuperset(one.needs)], [one.job for one in running]):
+                if job := next_job([one for one in pending if succeeded.issuperset(one.needs)], [one.observed() for one in running]):
                     pending.remove(job)
                     running.append(JobProcess(job, directory))
                 elif not running:

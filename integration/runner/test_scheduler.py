@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from lab import wait_until
 from runner import costs, process, progress, report, scheduler, second_try
 from runner.jobs import Case, Cost, Job, Load, Outcome, Result, cases_of
 
@@ -86,6 +87,16 @@ def test_costs_include_a_daemon_and_survive_an_incremental_build(run, tmp_path):
     costs.write(tmp_path / "costs", run([job("a daemon", daemon), job("build", is_test=False, cost=Cost(600, 1100))]))
     table = costs.read(tmp_path / "costs")
     assert table["a daemon"].cpu_seconds > 0.5 and table["build"] == Cost(600, 1100)
+
+
+def test_a_job_that_computes_more_than_expected_counts_with_its_real_cost(tmp_path, monkeypatch):
+    monkeypatch.setattr(process, "SET_UP", 0)
+    running = process.JobProcess(job("a", "ulimit -t 20; while :; do :; done", cost=Cost(1000, 0)), tmp_path)
+    try:
+        wait_until(lambda: running.observed().cost.cores > 0, 10, "a higher cost")
+    finally:
+        running.terminate()
+        wait_until(running.has_ended, 30, "the job's end")
 
 
 def test_waiting_jobs_run_side_by_side(run, tmp_path):

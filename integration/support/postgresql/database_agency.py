@@ -17,7 +17,7 @@ import psycopg2
 
 from lab import Machine, invariant, wait_until
 from lab.agent import keygen
-from lab.database import DATA, PACKAGES, at_once, fill_cluster
+from lab.database import DATA, PACKAGES, System, at_once, fill_cluster
 from lab.delay import delay
 from lab.lan import enter
 from lab.name_servers import Resolver, values
@@ -169,7 +169,7 @@ class Agency(SiteLab):
         return self.machines[self.sites.index(site)]
 
     def sql(self, site: Site, text: str, check: bool = True) -> str:
-        return self.machine(site).run("runuser", "-u", "postgres", "--", "psql", "-qtAX", "-c", text, check=check).stdout.strip()
+        return self.machine(site).run("runuser", "-u", "postgres", "--", System.psql, "-qtAX", "-c", text, check=check).stdout.strip()
 
     @staticmethod
     def status(machine: Machine) -> str:

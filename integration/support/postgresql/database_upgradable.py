@@ -18,6 +18,8 @@ CONFIGURATION = "/etc/afloat/afloat.yaml"
 class Upgradable(Afloat):
     """The service starts on the major version `version`. The machines also have the major versions `beside`."""
 
+    psql = "psql"
+
     def __init__(self, lan: Any, version: int = 15, beside: Sequence[int] = (), packages: Sequence[str] = (), settings: str = "") -> None:
         super().__init__(lan, profile="vm")
         self.first_version = version
