@@ -93,8 +93,10 @@ def _overlay(below: Sequence[Path], disk: Path, script: str) -> list[str]:
     return ["unshare", "--mount", "sh", "-ec", f"{mount}; {script}", "sh"]
 
 
+# Without /dev/shm, PostgreSQL's package would configure another kind of shared memory than on a real machine.
 INSTALL = """
 mount -t proc proc $root/proc
+mount -t tmpfs -o mode=1777 tmpfs $root/dev/shm
 printf '#!/bin/sh\\nexit 101\\n' > $root/usr/sbin/policy-rc.d
 chmod 755 $root/usr/sbin/policy-rc.d
 chroot $root apt-get update -q
@@ -125,7 +127,7 @@ def root_layers(packages: Collection[str] = ()) -> list[Path]:
     if not packages:
         return [base]
     wanted = sorted(packages)
-    added = _layer("packages", [*BASE, *wanted], lambda folder: _run(*_overlay([base], folder, INSTALL), *wanted))
+    added = _layer("packages", [INSTALL, *BASE, *wanted], lambda folder: _run(*_overlay([base], folder, INSTALL), *wanted))
     return [added / "changes", base]
 
 
