@@ -227,7 +227,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "PostgreSQL", "Primitives",
           "Quorum", "Services", "Settings", .product(name: "Logging", package: "swift-log"),
-        ], optimized: .never),
+        ]),
       tests(
         "ServicesFeatureTests",
         [
