@@ -103,6 +103,8 @@ def settled(site):
         ("/files/.well-known/token", b"token\n", "application/octet-stream"), ("/files/big.bin", BIG, "application/octet-stream"),
         ("/files//sub/../sub/./index.html", b"sub\n", "text/html; charset=utf-8"),
     ],
+    # A body in the test's name would take megabytes of the report.
+    ids=lambda value: f"{len(value)} bytes" if isinstance(value, bytes) else None,
 )  # fmt: skip
 def test_files_go_out_with_their_type(site, target, body, kind):
     head, seen = ask(site, target)
