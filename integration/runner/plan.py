@@ -60,7 +60,8 @@ def unit_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
     jobs, program, needed = [], DEBUG_UNIT_TESTS, build.job_name
     if build is RELEASE:
         program, needed = str(unit_build.PROGRAM), "unit build"
-        jobs.append(Job(needed, needed, [PYTEST[0], "-m", unit_build.__name__, *targets], Load.BACKGROUND, 60 * MINUTE,
+        # At idle priority, it may last as long as all integration tests together.
+        jobs.append(Job(needed, needed, [PYTEST[0], "-m", unit_build.__name__, *targets], Load.BACKGROUND, 120 * MINUTE,
                         [build.job_name], SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(needed)))
     for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.SHARED)):
         if chosen := [target for target in targets if (target in TIMED_TARGETS) == is_timed]:
