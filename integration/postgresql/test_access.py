@@ -86,12 +86,12 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     old = system.password(n4)
     n4.run("systemctl", "stop", "afloat")
     system.wait_for_status(n1, "^DEGRADED.*n4")
-    assert system.sql(n1, "select count(*) from pg_stat_replication where application_name = 'n4'") == "1"
+    assert system.sql(n1, "select count(*) from pg_stat_replication where application_name ~ '^afloat_n4_'") == "1"
 
     def remove_and_rotate():
         assert "rejects the address of n4" in n1.run("afloat", "members", "remove", "n4", timeout=120).stderr
         assert system.sql(n1, "select count(*) from pg_replication_slots where slot_name = 'afloat_n4'") == "0"
-        assert system.sql(n1, "select count(*) from pg_stat_replication where application_name = 'n4'") == "0"
+        assert system.sql(n1, "select count(*) from pg_stat_replication where application_name ~ '^afloat_n4_'") == "0"
         assert not any(system.admits(n4, "afloat", old, one.host.address) for one in members)
         assert system.opened_by(old, members) == ["n1", "n2", "n3"]
         # A session through a listener has a member's address too.

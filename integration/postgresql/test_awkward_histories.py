@@ -1,7 +1,7 @@
 """Servers with a past that PostgreSQL's own replication does not get over: promotions by hand, a full archive, a stray timeline."""
 
 from lab.database import at_once
-from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
+from support.postgresql.database_operator import DATA, ETC, STATE, UNIT, Operated
 
 ARCHIVE = """
 archive_mode = on
@@ -38,14 +38,14 @@ def test_a_replica_that_was_promoted_by_hand_keeps_its_rows(stage):
     system.wait_for_rows(kept + 11)
 
 
-def test_a_backlog_reaches_an_archive_that_the_sandbox_cannot_write(stage):
+def test_a_backlog_reaches_an_archive_below_home(stage):
     system = Operated(stage, ARCHIVE)
     leader = system.ready_for_work()
     for machine in system.machines:
         system.shell(machine, f"install -d -o postgres /home/wal; touch /home/full; echo 'wal_keep_size = 0' > {ETC}/conf.d/own.conf")
     owed = [system.sql(leader, "insert into judged values (1); select pg_walfile_name(pg_switch_wal())") for _ in range(3)]
     successor = system.others(leader)[0]
-    system.wait(lambda: successor.path("/var/lib/postgresql/afloat/15-main/leader").exists(), "the backlog on the replica")
+    system.wait(lambda: "unarchivedSegment" in successor.path(STATE).read_text(), "the backlog on the replica")
     # The archive has the first one already.
     system.shell(successor, f"install -o postgres {DATA}/pg_wal/{owed[0]} /home/wal/")
     leader.run("afloat", "move", "db", successor.name)

@@ -41,9 +41,12 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
                            f".it cannot log in to the database on {leader.name}: .*refused")
     leader.host.run("nft", "delete table inet own")
 
-    stranger = f"runuser -u postgres -- timeout 20 pg_receivewal -D /tmp --synchronous -d application_name={prompt.name} >/dev/null 2>&1 &"
+    stranger = f"runuser -u postgres -- timeout 5 pg_receivewal -D /tmp --synchronous -d application_name={prompt.name} >/dev/null 2>&1 &"
     system.shell(leader, stranger)
-    system.wait_for_status(delayed, f"^DEGRADED.*uses the member name {prompt.name}")
+    state = f"select sync_state from pg_stat_replication where application_name = '{prompt.name}' and state = 'streaming'"
+    found = wait_until(lambda: system.sql(leader, state), 5, "a receiver with a member's name")
+    with invariant():
+        assert found == "async"
 
     system.sql(leader, "alter role afloat nologin password 'changed-by-policy'")
     at_once(lambda one: one.run("sh", "-ec", f"cat > {ETC}/pg_hba.conf; systemctl reload {UNIT}",

@@ -19,7 +19,7 @@ def set_back(system, leader):
     leader.run("afloat", "pause", "db")
     unwatched = system.others(leader)[0]
     unwatched.run("systemctl", "stop", "afloat")
-    system.shell(leader, f"systemctl stop {UNIT}; rm -r {DATA}; tar -C / -xf /root/snapshot.tar {DATA[1:]}")
+    system.shell(leader, f"systemctl stop {UNIT}; rm -r {DATA}; tar -C / -xf /root/snapshot.tar {DATA[1:]}; rm {DATA}/standby.signal")
     system.wait_for_status(leader, "^CRITICAL")
     code = leader.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--unix-socket", "/run/afloat/afloat.sock", "http://a/v1/leader/db")
     assert code.stdout == "503"
@@ -95,7 +95,7 @@ def test_a_restore_that_pauses_at_its_target_is_not_chosen_before_its_end(stage)
     system.sql(leader, "select pg_create_restore_point('before')")
     system.write(100)
     system.shell(leader, f"""afloat pause db; systemctl stop {UNIT}; cp -a {DATA}/pg_wal {DATA}-wal; rm -r {DATA}
-        tar -C / -xf /root/snapshot.tar {DATA[1:]}; runuser -u postgres touch {DATA}/recovery.signal
+        tar -C / -xf /root/snapshot.tar {DATA[1:]}; mv {DATA}/standby.signal {DATA}/recovery.signal
         printf "restore_command = 'cp {DATA}-wal/%%f %%p'\\nrecovery_target_name = 'before'\\n" >> {DATA}/postgresql.auto.conf
         systemctl start {UNIT}""")
     system.wait_for_status(leader, "replay is paused")

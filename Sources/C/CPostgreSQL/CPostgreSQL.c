@@ -3,8 +3,6 @@
 #include <dlfcn.h>
 #include <pthread.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 // From libpq-fe.h; they have not changed since version 7.
 enum { connection_ok = 0, empty_query = 0, command_ok = 1, tuples_ok = 2, sql_state = 'C' };
@@ -82,8 +80,6 @@ int afloat_pq_columns(const afloat_pq_result *result) { return pq.columns(result
 const char *afloat_pq_value(const afloat_pq_result *result, int row, int column) {
   return pq.is_null(result, row, column) ? 0 : pq.value(result, row, column);
 }
-
-int afloat_act_as(unsigned user) { return (int)syscall(SYS_setresuid, -1, user, -1); }
 
 char *afloat_pq_encrypt(afloat_pq_connection *connection, const char *password, const char *user) {
   char *theirs = pq.encrypt(connection, password, user, "scram-sha-256");

@@ -172,7 +172,7 @@ package enum RiskKind: CaseIterable, Sendable {
         "The VIP or the service keeps no connections through a handover.",
         warns: [.drain, .move])
     case .leaderLacks:
-      Row("The next leader lacks a logical slot, or its site has a problem.", warns: [.move])
+      Row("The next leader is drained, lacks a logical slot, or has a problem at its site.", warns: [.drain, .move])
     case .clusterSplit:
       Row(
         "The remaining members do not reach each other, or reach fewer joined servers.",

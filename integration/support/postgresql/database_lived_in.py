@@ -157,8 +157,8 @@ class LivedIn(Afloat):
         holder = self.holder()
         if not holder:
             return None
-        names = ", ".join(f"'{one.name}'" for one in self.others(holder))
-        streaming = f"select count(*) from pg_stat_replication where state = 'streaming' and application_name in ({names})"
+        streaming = "select count(*) from pg_stat_replication where state = 'streaming' and usename = 'afloat'"
+        streaming += " and application_name <> 'afloat-copy'"
         return holder if self.sql(holder, streaming, check=False) == str(len(self.machines) - 1) and self.ready(holder) else None
 
     def status(self, machine: Machine) -> str:

@@ -15,6 +15,7 @@ from support.postgresql.database_afloat import Afloat
 
 DATA = "/var/lib/postgresql/15/main"
 ETC = "/etc/postgresql/15/main"
+STATE = "/var/lib/postgresql/afloat/15-main/state.json"
 UNIT = "postgresql@15-main"
 
 

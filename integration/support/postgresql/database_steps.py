@@ -19,10 +19,11 @@ from lab.database import DATA, at_once
 from support.postgresql.database_archive import pgbackrest
 from support.postgresql.database_faults import FAULTS, cut_power
 from support.postgresql.database_ledger import Ledger
-from support.postgresql.database_lived_in import FILE, MEMBERS, SLOT, UNIT, LivedIn
+from support.postgresql.database_lived_in import ETC, FILE, MEMBERS, SLOT, UNIT, LivedIn
 from support.postgresql.database_snapshot import Snapshot
 
 AS_POSTGRES = ("runuser", "-u", "postgres", "--")
+LOCAL_WRITER = "while :; do /usr/lib/postgresql/15/bin/psql -qc 'insert into local_writes default values' 2>/dev/null; sleep 0.1; done"
 # Voters store the leader's position every few seconds, so Afloat does not promise to notice a younger snapshot.
 SNAPSHOT_AGE = 10
 # A restarted leader waits up to 30 s for the positions of its replicas.
@@ -159,6 +160,46 @@ class Operator:
         assert found == str(self.rows_by_hand), f"{found} of {self.rows_by_hand} rows that were written by hand are left"
         return f"with {len(stopped)} stopped replicas and a {action} of the primary"
 
+    def restart_both(self, leader: Machine, random: Random) -> str:
+        """As needrestart does it, while a program on that machine writes through the Unix socket."""
+        machine = random.choice([leader, leader, *self.system.machines])
+        self.system.sql(leader, "create table if not exists local_writes ()")
+        machine.run("systemd-run", "--collect", "--unit=writer", "--uid=postgres", "sh", "-c", LOCAL_WRITER)
+        machine.run("systemctl", "restart", "afloat", UNIT, check=False, timeout=120)
+        self.ledger.wait_for_write(90)
+        machine.run("systemctl", "stop", "writer")
+        return f"on {machine.name}"
+
+    def start_by_hand(self, leader: Machine, random: Random) -> str:
+        """A node runs without its agent: as a standby after a plain start, or as a primary whose writes the operator gives up."""
+        system = self.system
+        machine, way = random.choice([leader, *system.machines]), random.choice(["start", "promotion", "start without the signal"])
+        machine.run("systemctl", "stop", "afloat")
+        machine.run("systemctl", "stop", UNIT)
+        self.ledger.wait_for_write(90)
+        if way == "start without the signal":
+            machine.run("rm", f"{DATA}/15/main/standby.signal")
+        # Such a primary must not fill the shared archive with a history of its own.
+        own = machine.path(f"{ETC}/conf.d/by-hand.conf")
+        own.write_text("archive_mode = off\nmax_connections = 140\n")
+        machine.run("systemctl", "start", UNIT)
+        wait_until(lambda: system.sql(machine, "select 1", check=False), 60, f"a server on {machine.name}", every=0.2)
+        if way == "start":
+            assert system.sql(machine, "select pg_is_in_recovery()") == "t", f"{machine.name} has started as a primary"
+        else:
+            system.sql(machine, "select pg_promote() where pg_is_in_recovery()")
+            system.sql(machine, "set synchronous_commit = local; create table made_by_hand as select 1")
+        machine.run("systemctl", "stop", UNIT)
+        own.unlink()
+        machine.run("systemctl", "start", "afloat")
+        if way != "start":
+            other = system.others(machine)[0]
+            wait_until(lambda: f"{machine.name} has writes that were made outside" in " ".join(system.status(other).split()), 90,
+                       "a question to the operator", every=0.3)
+            assert system.sql(machine, "select count(*) from made_by_hand") == "1"
+            other.run("afloat", "service", "db", "reinit", machine.name, timeout=240)
+        return f"a {way} on {machine.name}"
+
     def take_snapshot(self, leader: Machine, random: Random) -> str:
         machine = random.choice([leader, *self.system.machines])
         self.snapshots[machine.name] = Snapshot(machine)
@@ -264,6 +305,8 @@ STEPS = {
     "leave": Step(Operator.leave, 6, keeps_slot=True, may_move=True, is_possible=lambda one: len(one.system.machines) > MEMBERS),
     "rotate": Step(Operator.rotate_key, 3, keeps_slot=True),
     "add-again": Step(Operator.add_again, 4),
+    "joint-restart": Step(Operator.restart_both, 4),
+    "by-hand": Step(Operator.start_by_hand, 4),
     "snapshot": Step(Operator.take_snapshot, 7),
     "restore": Step(Operator.restore_snapshot, 5, is_possible=lambda operator: bool(operator.snapshots)),
     "blackout-restore": Step(Operator.restore_snapshot_after_blackout, 5, is_possible=lambda operator: bool(operator.snapshots)),

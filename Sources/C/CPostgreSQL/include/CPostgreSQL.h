@@ -24,8 +24,5 @@ int afloat_pq_columns(const afloat_pq_result *);
 // Nil for SQL's null.
 const char *afloat_pq_value(const afloat_pq_result *, int row, int column);
 
-// Sets the effective user of the calling thread alone; seteuid(3) would change it for all threads.
-int afloat_act_as(unsigned user);
-
 // Always as SCRAM. The caller frees it with free().
 char *afloat_pq_encrypt(afloat_pq_connection *, const char *password, const char *user);

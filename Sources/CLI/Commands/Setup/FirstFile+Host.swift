@@ -88,9 +88,7 @@ extension FirstFile {
 
   /// The only cluster of Debian's PostgreSQL here.
   private static func database(for network: AddressPrefix) throws -> Purpose {
-    let result = try? Program.run(
-      "/usr/bin/pg_lsclusters", arguments: ["--no-header"], limit: 65_536, timeout: .seconds(20))
-    let lines: [Substring] = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n")
+    let lines: [Substring] = (asPostgres("/usr/bin/pg_lsclusters", "--no-header") ?? "").split(separator: "\n")
     var rows: [[Substring]] = lines.map { $0.split(separator: " ") }
     rows.removeAll { $0.count < 6 || UInt16($0[2]) == nil }
     guard rows.count == 1, let port = UInt16(rows[0][2]) else {
@@ -100,20 +98,42 @@ extension FirstFile {
       )
     }
     let (version, name) = (String(rows[0][0]), String(rows[0][1]))
+    try requireManageable(version, name)
     let rules: FirstAccessRules = FirstAccessRules(file: try accessFile(version, name), network: network)
     return .postgresql(cluster: "\(version)/\(name)", port: port, rules: rules)
   }
 
-  private static func accessFile(_ version: String, _ name: String) throws -> [String] {
-    let result: Program.Result? = try? Program.run(
-      "/usr/bin/pg_conftool", arguments: ["--short", version, name, "show", "hba_file"], limit: 4_096,
-      timeout: .seconds(20))
-    let named: String = String(decoding: (result?.output ?? []).prefix { $0 != 10 }, as: UTF8.self)
-    let path: String = named.hasPrefix("/") ? named : "/etc/postgresql/\(version)/\(name)/pg_hba.conf"
-    do throws(SystemError) {
-      return try Files.read(path).split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
-    } catch {
-      throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")")
+  private static func requireManageable(_ version: String, _ name: String) throws {
+    guard Processes.find(["patroni"]).isEmpty else {
+      throw ChangeStatus.refused.failure(
+        "Patroni runs here, and would fight Afloat for PostgreSQL (pause it, and stop it on every node; "
+          + "see /usr/share/doc/afloat/docs/guides/patroni.md)")
     }
+    let directory: String = "/etc/postgresql/\(version)/\(name)"
+    let test: String = #"test -w "$0" && { test -w "$0/conf.d" || ! test -e "$0/conf.d"; }"#
+    guard !Privileges.isRoot || asPostgres("/bin/sh", "-c", test, directory) != nil else {
+      throw ChangeStatus.refused.failure(
+        "the user postgres cannot write Afloat's settings to \(directory) (run chown -R postgres: \(directory))")
+    }
+  }
+
+  private static func accessFile(_ version: String, _ name: String) throws -> [String] {
+    let named: Substring = (asPostgres("/usr/bin/pg_conftool", "--short", version, name, "show", "hba_file") ?? "")
+      .prefix { !$0.isNewline }
+    let path: String = named.hasPrefix("/") ? String(named) : "/etc/postgresql/\(version)/\(name)/pg_hba.conf"
+    guard let text: String = asPostgres("/bin/cat", path) else {
+      throw ChangeStatus.failed.failure(
+        Privileges.isRoot ? "the user postgres cannot read \(path)" : "cannot read \(path) (run as root)")
+    }
+    return text.utf8.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
+  }
+
+  /// Root does not follow the links that this user may have made. Nil if the program fails.
+  private static func asPostgres(_ command: String...) -> String? {
+    let words: [String] =
+      (Privileges.isRoot ? ["/usr/sbin/runuser", "-u", "postgres", "--"] : []) + ["/usr/bin/env", "-C", "/"] + command
+    let result: Program.Result? = try? Program.run(
+      words[0], arguments: Array(words.dropFirst()), limit: 1 << 24, timeout: .seconds(20))
+    return result?.ending == .exited(0) ? String(decoding: result?.output ?? [], as: UTF8.self) : nil
   }
 }

@@ -2,6 +2,7 @@
 
 package import Control
 internal import Primitives
+package import Services
 
 package struct ChangeCheck {
   /// With these the database would stop, or would not start again.
@@ -9,7 +10,8 @@ package struct ChangeCheck {
   package private(set) var warnings: [String] = []
 
   /// Faults that `old` has too do not count.
-  package init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, _ elector: ElectorConfiguration) {
+  /// - Parameter review: the answer of the hook `review`.
+  package init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, review: HookAnswer) {
     func rules(_ one: ServiceConfiguration?) -> [String] {
       (one?.postgresql.hba ?? []) + (one?.postgresql.hbaLast ?? [])
     }
@@ -19,26 +21,25 @@ package struct ChangeCheck {
         errors.append("PostgreSQL would not start with hba line \(place + 1): \(error)")
       }
     }
-    let members: [String] = elector.members.filter { $0.role == .voter }.map { "\($0.name)=\($0.address)" }
-    let environment: [String: String] = [
-      "AFLOAT_NODE": elector.node.text, "AFLOAT_MEMBERS": members.joined(separator: ","),
-      "AFLOAT_CLUSTER": service.cluster,
-      "AFLOAT_SECRET": "thischeckneverconnects", "AFLOAT_SETTINGS": service.postgresql.settings.joined(separator: "\n"),
-    ]
-    do throws(HookEnd) {
-      let cluster: DebianCluster = try DebianCluster(HookTerms(environment), Session())
-      if (service.cluster, service.ports) != (old?.cluster, old?.ports),
-        !service.ports.isEmpty, !service.ports.map(String.init).contains(cluster.port)
-      {
-        errors.append("cluster \(service.cluster) has the port \(cluster.port), which is not among `ports`")
-      }
-      guard service.postgresql.settings != old?.postgresql.settings ?? [], let wanted = cluster.terms.settings,
-        let error: String = cluster.settingsFiles.missingLibrary(in: wanted)
-          ?? cluster.settingsFiles.error(in: wanted, within: .seconds(5))
-      else { return }
-      warnings.append("PostgreSQL refuses the new `settings`, so the earlier ones stay in effect: \(error)")
-    } catch {
-      if service.cluster != old?.cluster { errors.append(error.reason) }
+    guard review.status == 0 else {
+      if service.cluster != old?.cluster { errors.append(review.reason) }
+      return
     }
+    if (service.cluster, service.ports) != (old?.cluster, old?.ports), !service.ports.isEmpty,
+      !service.ports.map(String.init).contains(review.output)
+    {
+      errors.append("cluster \(service.cluster) has the port \(review.output), which is not among `ports`")
+    }
+    if service.postgresql.settings != old?.postgresql.settings ?? [], !review.reason.isEmpty {
+      warnings.append("PostgreSQL refuses the new `settings`, so the earlier ones stay in effect: \(review.reason)")
+    }
+  }
+
+  /// The hook `review`. Its output is the port, and its reason the error in the settings.
+  static func review(_ cluster: DebianCluster) -> HookAnswer {
+    let (files, wanted) = (cluster.settingsFiles, cluster.terms.settings ?? [])
+    let error: String? =
+      wanted.isEmpty ? nil : files.missingLibrary(in: wanted) ?? files.error(in: wanted, within: .seconds(5))
+    return HookAnswer(status: 0, output: cluster.port, reason: error ?? "")
   }
 }

@@ -11,14 +11,15 @@ package struct HookEnd: Error {
   var sqlState: String?
 
   var isPassing: Bool { status == 1 }
+  var needsRebuild: Bool { status == 3 }
   var isLockTimeout: Bool { sqlState == "55P03" }
 
   /// It may work in a moment.
-  static func tryAgain(_ reason: String) -> HookEnd { HookEnd(status: 1, reason: reason) }
+  package static func tryAgain(_ reason: String) -> HookEnd { HookEnd(status: 1, reason: reason) }
   /// The copy here cannot follow as it is.
   static func rebuild(_ reason: String) -> HookEnd { HookEnd(status: 3, reason: reason) }
-  static func notHere(_ reason: String) -> HookEnd { HookEnd(status: 5, reason: reason) }
-  static func nowhere(_ reason: String) -> HookEnd { HookEnd(status: 6, reason: reason) }
+  package static func notHere(_ reason: String) -> HookEnd { HookEnd(status: 5, reason: reason) }
+  package static func nowhere(_ reason: String) -> HookEnd { HookEnd(status: 6, reason: reason) }
 }
 
 package struct HookTerms: Sendable {
@@ -40,6 +41,8 @@ package struct HookTerms: Sendable {
   package var isPaused: Bool
   /// See `HookContext`.
   package var isLeading: Bool
+  /// The configuration lists this member first, as it does the one on which `afloat init` ran.
+  package var isFounder: Bool
   package var lossAccepted: Term?
   package var firstTerm: Term?
   package var isReinit: Bool
@@ -70,14 +73,7 @@ package struct HookTerms: Sendable {
       }
       members[name] = parts[1]
     }
-    let names = try value("AFLOAT_CLUSTER").split(separator: "/").map(String.init)
-    guard names.count == 2, let major = UInt8(names[0]), NodeName.isValid(names[1]) else {
-      throw .nowhere(
-        "'\(environment["AFLOAT_CLUSTER"] ?? "")' is not a PostgreSQL cluster name "
-          + "(use VERSION/NAME, such as 15/main; see pg_lsclusters)"
-      )
-    }
-    (version, cluster) = (Int(major), names[1])
+    (version, cluster) = try Self.cluster(named: value("AFLOAT_CLUSTER"))
     secret = try value("AFLOAT_SECRET")
     guard secret.utf8.count >= 16, secret.utf8.allSatisfy({ ($0 >= 48 && $0 < 58) || ($0 >= 97 && $0 < 123) }) else {
       throw .nowhere("AFLOAT_SECRET must have at least 16 characters from a–z and 0–9")
@@ -86,6 +82,7 @@ package struct HookTerms: Sendable {
     isPlanned = environment["AFLOAT_PLANNED"] == "yes"
     isPaused = environment["AFLOAT_PAUSED"] == "yes"
     isLeading = environment["AFLOAT_LEADING"] != "no"
+    isFounder = environment["AFLOAT_FOUNDER"] == node.text
     lossAccepted = environment["AFLOAT_LOSS_ACCEPTED"].flatMap { Term($0) }
     firstTerm = environment["AFLOAT_FIRST_TERM"].flatMap { Term($0) }
     isReinit = environment["AFLOAT_REINIT"] == "yes"
@@ -100,6 +97,15 @@ package struct HookTerms: Sendable {
     settings = environment["AFLOAT_SETTINGS"]?.split(separator: "\n").map { line in
       (String(line.prefix { $0 != "=" }), String(line.drop { $0 != "=" }.dropFirst()))
     }
+  }
+
+  package static func cluster(named text: String) throws(HookEnd) -> (version: Int, name: String) {
+    let names = text.split(separator: "/").map(String.init)
+    guard names.count == 2, let major = UInt8(names[0]), NodeName.isValid(names[1]) else {
+      throw .nowhere(
+        "'\(text)' is not a PostgreSQL cluster name (use VERSION/NAME, such as 15/main; see pg_lsclusters)")
+    }
+    return (Int(major), names[1])
   }
 
   func address(of text: String) throws(HookEnd) -> (node: NodeName, address: String) {

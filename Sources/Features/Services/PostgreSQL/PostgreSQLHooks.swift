@@ -1,5 +1,4 @@
-// The program `afloat-postgresql`: one hook per run, or with `serve` one for each line of its input.
-// docs/reference/postgresql.md says what each does and how it ends.
+// The hooks, as a process of PostgreSQL's user: one for each line of its input. docs/reference/postgresql.md says what each does.
 
 internal import Control
 internal import FoundationEssentials
@@ -9,17 +8,16 @@ internal import Primitives
 internal import Services
 
 package enum PostgreSQLHooks {
-  package static let programName = "afloat-postgresql"
   /// The environment variables that it reads.
   package static let variables = [
     "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
     "AFLOAT_PAUSED", "AFLOAT_LEADING", "AFLOAT_LOSS_ACCEPTED", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS",
     "AFLOAT_HBA", "AFLOAT_HBA_LAST", "AFLOAT_TLS",
-    "AFLOAT_SETTINGS", "AFLOAT_FIRST_TERM", "AFLOAT_DISCARD", "AFLOAT_WITNESSES", "AFLOAT_VIP",
+    "AFLOAT_SETTINGS", "AFLOAT_FIRST_TERM", "AFLOAT_DISCARD", "AFLOAT_WITNESSES", "AFLOAT_VIP", "AFLOAT_FOUNDER",
   ]
-  private static let usage = """
+  package static let usage = """
     usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart
-    The agent runs this as root, and sets AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
+    The agent runs this, and sets AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
     Exit status: 0 done, 1 try again, 3 rebuild first, 5 not possible on this node, 6 not possible on any node.
 
     """
@@ -28,39 +26,39 @@ package enum PostgreSQLHooks {
   private static let urgent = ["promote", "follow", "demote", "sync"]
   private static let hurry = TimeSpan.milliseconds(700)
 
-  /// Returns the exit status. No output is left in a buffer.
-  package static func run(_ words: [String], environment: [String: String]) -> Int32 {
-    guard let hook = words.first, hook != "--help", hook != "-h" else {
-      writeLine(String(usage.dropLast()), to: STDOUT_FILENO)
-      return words.isEmpty ? 6 : 0
+  /// It belongs to PostgreSQL's user, and the agent's unit removes its parent at its end, also after a crash.
+  package static func runDirectory(of cluster: String) -> String { "\(runParent)/\(cluster)" }
+  package static let runParent: String = "/run/afloat-postgresql"
+
+  /// Answers calls until the end of the input, which is a socket. Returns the exit status.
+  package static func serve() -> Int32 {
+    // The caller closes the socket when a hook takes too long. systemd then ends the hook's children.
+    try? Threads.start("hang-up") {
+      var input: pollfd = pollfd(fd: STDIN_FILENO, events: 0, revents: 0)
+      while poll(&input, 1, -1) < 0, errno == EINTR {}
+      _exit(0)
     }
-    if hook == HookCall.command { return serve() }
     let session = Session()
     defer { session.permit.waitForEnd() }
-    let answer = answer(words, environment, session)
-    if !answer.output.isEmpty { writeLine(answer.output, to: STDOUT_FILENO) }
-    if !answer.reason.isEmpty { writeLine(answer.reason, to: STDERR_FILENO) }
-    return answer.status
-  }
-
-  /// Answers the agent's calls until it closes the input.
-  private static func serve() -> Int32 {
-    let session = Session()
     while let line = readLine() {
       guard let call = try? JSONDecoder().decode(HookCall.self, from: Data(line.utf8)) else { return 6 }
       var environment: [String: String] = [:]
       for pair in call.environment {
         environment[String(pair.prefix { $0 != "=" })] = String(pair.drop { $0 != "=" }.dropFirst())
       }
-      writeLine(json(answer(call.words, environment, session)), to: STDOUT_FILENO)
+      Terminal.write(json(answer(call.words, environment, session)) + "\n")
     }
     return 0
   }
 
   private static func answer(_ words: [String], _ environment: [String: String], _ session: Session) -> HookAnswer {
     do throws(HookEnd) {
-      guard geteuid() == 0 else { throw .nowhere("this program must run as root to start and stop PostgreSQL") }
+      guard geteuid() != 0 else { throw .nowhere("the hooks do not run as root") }
       let cluster = try DebianCluster(HookTerms(environment), session)
+      if words == ["review"] { return ChangeCheck.review(cluster) }
+      loadState(cluster)
+      if words == ["release"] { return HookAnswer(status: 0, reason: try cluster.starts.release()) }
+      if words == ["halt"] { return HookAnswer(status: 0, reason: try cluster.starts.halt()) }
       let isNewTerm: Bool = session.term != nil && cluster.terms.term != session.term
       if cluster.terms.term != session.term {
         (session.term, session.comparedSince) = (cluster.terms.term, Clock.monotonic)
@@ -69,7 +67,7 @@ package enum PostgreSQLHooks {
         session.upkeepAt = Clock.monotonic
       }
       if cluster.runsAsFollower { session.permit.revokeIfExpired(StreamPermit.File(cluster)) }
-      cluster.supervision.noteChangesByHand()
+      cluster.roles.noteLiftedList()
       // Clients wait for a candidate's check. A paused or closed standby needs its housekeeping to have a position.
       if isNewTerm, !cluster.terms.isPaused, cluster.runsAsFollower, !cluster.roles.isClosedStandby {
         session.hurriesUntil = Clock.monotonic + hurry
@@ -91,11 +89,25 @@ package enum PostgreSQLHooks {
     }
   }
 
+  private static func loadState(_ cluster: DebianCluster) {
+    let file: StateFile = cluster.stateFile
+    file.load()
+    // The state outlasts `pg_dropcluster`, and says nothing about a new cluster of the same name.
+    if !cluster.isManaged,
+      !cluster.dataCopy.isTorn || file.value.tornIdentity != ControlFile(in: cluster.data)?.identity
+    {
+      try? file.update { $0 = StoredState() }
+    }
+    if !cluster.session.hasMigrated {
+      cluster.session.hasMigrated = (try? file.migrateMarkers(from: cluster.configuration)) != nil
+    }
+  }
+
   private static func change(_ cluster: DebianCluster, _ words: [String]) throws(HookEnd) -> CopyReport? {
     // A hook that an earlier agent left behind may still run.
     let lock: FileDescriptor?
     do {
-      lock = try Files.lock("/run/afloat-postgresql-\(cluster.terms.version)-\(cluster.terms.cluster).lock")
+      lock = try Files.lock("\(cluster.runDirectory)/lock")
     } catch {
       throw .tryAgain("\(error)")
     }
@@ -139,10 +151,5 @@ package enum PostgreSQLHooks {
     let encoder = JSONEncoder()
     encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
     return String(decoding: (try? encoder.encode(value)) ?? Data(), as: UTF8.self)
-  }
-
-  private static func writeLine(_ text: String, to descriptor: Int32) {
-    let line = Array("\(text)\n".utf8)
-    _ = write(descriptor, line, line.count)
   }
 }

@@ -36,8 +36,8 @@ final class Session {
   var unreplayableAt: UInt64?
   /// Earlier probes say nothing about the replica as it is now.
   var comparedSince = Instant(nanoseconds: .min)
-  /// A receiver that has taken a member's name.
-  var stranger: (message: String, until: Instant)?
+  /// By peer: whether it knew the generated names when this replica last got a permit for it.
+  var knowsNames: [NodeName: Bool] = [:]
   /// Since when a replica's replay has stood at this position, with WAL waiting.
   var stalledReplay: (position: UInt64, since: Instant)?
   /// The same for a replica that reads the archive.
@@ -60,8 +60,6 @@ final class Session {
   var leaderReport: CopyReport?
   /// A transaction whose commit has waited for replicas since then.
   var waitingCommit: (transaction: String, since: Instant)?
-  /// TLS files that PostgreSQL's user could read, each with its inode and time of change.
-  var readableFiles: [String: String] = [:]
   /// Locales of databases that this machine has.
   var knownLocales: Set<String> = []
   /// The marks at the last reconciliation.
@@ -76,8 +74,14 @@ final class Session {
   var term: Term?
   /// The replica ends at this position, and has writes from outside the service's terms that the leader lacks.
   var ownWritesAt: UInt64?
-  /// The last check that found this node leading, without a pause since.
-  var led: (start: String, position: UInt64, at: Instant)?
+  /// A standby writes no WAL, so one search holds for its process and its last mark.
+  var forkSearch: (process: [String], mark: Stretch, search: ForkSearch)?
+  /// The next attempt waits until then.
+  var failedRewind: (error: HookEnd, until: Instant)?
+  /// Whether the last check was during a pause.
+  var wasPaused: Bool = false
+  var hasMigrated: Bool = false
+  private var stateFile: StateFile?
   /// The end of the WAL after a promotion, until the next hook that changes something.
   var promotedEnd: UInt64?
   let permit = StreamPermit()
@@ -97,6 +101,13 @@ final class Session {
   func takeNotices() -> [String] {
     defer { notices = [] }
     return notices
+  }
+
+  func stateFile(in directory: String) -> StateFile {
+    if let stateFile, stateFile.directory == directory { return stateFile }
+    let file: StateFile = StateFile(in: directory)
+    stateFile = file
+    return file
   }
 
   var isInHurry: Bool { Clock.monotonic < hurriesUntil }

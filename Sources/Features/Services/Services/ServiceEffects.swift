@@ -35,6 +35,8 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   case transfer(after: Term, String)
   /// The agent of this term's leader stops. The receiver's site is less healthy, so it waits for a restart of that agent.
   case stopping(Term)
+  /// The database of this term's leader has restarted before its promotion. Replicas connect to a new process only after `follow`.
+  case restarted(Term)
 }
 
 /// An action on the database. Never do two hooks of one service run side by side on a node.

@@ -262,6 +262,9 @@ extension ServiceNode {
     copy.report = nil
     copy.source = nil
     if outcome == .done { copy.mayRun = false }
+    if outcome == .done, !setup.stopsWithLease, case .leading(let leadership) = phase, !leadership.isPromoted {
+      tell(.restarted(leadership.registered.stamp.term))
+    }
     guard outcome == .done, case .leading(let leadership) = phase, let handover = leadership.handover, handover.hasBegun
     else { return }
     if let transfer { tell(.transfer(after: leadership.record.term, transfer)) }

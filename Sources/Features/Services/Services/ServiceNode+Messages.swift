@@ -91,6 +91,8 @@ extension ServiceNode {
         node, knowsLostWrites: knowsLostWrites ?? false, hasOwnWrites: hasOwnWrites ?? false, every: setup.every, now)
       standbys.note(node, isReady: isReady, every: setup.every, now)
     case .stopping(let term): if term == voter.promised { sites.yieldsUntil = now + Self.restartGracePeriod }
+    case .restarted(let term):
+      if term == voter.promised, copy.divergedFrom == nil { (copy.source, copy.retryAt) = (nil, now) }
     case .placed(let term): placedAfter = term
     case .acknowledged(let watermark): raiseWatermark(to: watermark)
     case .transfer(let term, let payload): transfer = (term, payload)
@@ -139,6 +141,7 @@ extension ServiceNode {
 
   private mutating func learned(_ record: StampedRecord, running: History?, _ now: Instant) {
     heard(record.stamp.term, now)
+    leaderSeenAt = now
     let before = voter
     if voter.accept(record) {
       // This node may have missed the seal.

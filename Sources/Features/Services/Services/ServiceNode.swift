@@ -51,6 +51,8 @@ package struct ServiceNode: Sendable {
   var invitedUntil = Instant(nanoseconds: .min)
   /// Since when this node has had the lease.
   var leasedAt = Instant(nanoseconds: .min)
+  /// The last sign of a leader, or this node's first event.
+  var leaderSeenAt: Instant?
   var standbys = Standbys()
   /// An operator moved the service here from the leader of this term. Nil once another node has led since.
   var placedAfter: Term?
@@ -107,7 +109,7 @@ package struct ServiceNode: Sendable {
     case .paused(let isPaused):
       // An operator may point a paused replica anywhere.
       if isPaused != self.isPaused { (copy.source, copy.command) = (nil, nil) }
-      self.isPaused = isPaused
+      (self.isPaused, copy.checkAt) = (isPaused, now)
       // A paused leader would shut its gate for the handover, and then stop nothing.
       if isPaused, case .leading(var leadership) = phase, leadership.handover?.hasBegun == false {
         leadership.handover = nil
@@ -140,6 +142,7 @@ package struct ServiceNode: Sendable {
 
   /// Does whatever the state asks for now, and says when to look again.
   private mutating func proceed(_ now: Instant) {
+    if case .leading = phase { leaderSeenAt = now } else if leaderSeenAt == nil || isPaused { leaderSeenAt = now }
     if now >= choiceEnds { (firstLeader, acceptsLoss) = (nil, false) }
     if now >= copy.commandEnds, copy.running == nil { copy.command = nil }
     // A replica's objection may arrive after the operator's choice.
@@ -179,8 +182,16 @@ package struct ServiceNode: Sendable {
     guard report.isFit, report.history != nil, mayLead || isRegistered else { return false }
     // A service that ends with its agent must not start here again.
     if now < invitedUntil { return !(isStopping && setup.stopsWithLease) }
-    return !isDraining && !isStopping && (now >= sites.yieldsUntil || firstLeader == me)
+    return (!isDraining || isLastResort(now)) && !isStopping && (now >= sites.yieldsUntil || firstLeader == me)
       && mayFollow(voter.record)
+  }
+
+  /// Every other member has had its turn by now. The candidacy still decides whether this replica has every acknowledged write.
+  private func isLastResort(_ now: Instant) -> Bool {
+    guard setup.isAutomatic, !setup.stopsWithLease, mayLead, voter.record?.copies.contains(me) == true else {
+      return false
+    }
+    return leaderSeenAt.map { now >= $0 + max(setup.patience, setup.every * 3) } ?? false
   }
 
   /// With `failover: manual` a node leads after itself only, or because somebody wants it to.

@@ -211,8 +211,19 @@ extension ServiceCoordinator {
     var answer = APIPauseAnswer(
       service: name, paused: isPaused, changed: true, pending: Unconfirmed.unreached(missing),
       unwritten: Unconfirmed.unwritten(missing))
+    if isPaused { try await waitForPause(name) }
     answer.leaderless = isPaused && views.leader(of: name) == nil ? true : nil
     return answer
+  }
+
+  /// The operator may restart the leader's database next.
+  private func waitForPause(_ name: String) async throws {
+    let deadline: Instant = Clock.monotonic + Self.changeLimit
+    while let leader: NodeName = views.leader(of: name), views[leader, name]?.isPaused == false,
+      Clock.monotonic < deadline
+    {
+      try await Task.sleep(for: Self.lookInterval)
+    }
   }
 
   /// A pause in the middle of a move or a failover would leave the service without a leader.

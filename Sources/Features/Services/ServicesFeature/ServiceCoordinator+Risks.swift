@@ -13,7 +13,7 @@ extension ServiceCoordinator {
   func risks(of change: ProposedChange) async -> [Risk] {
     switch change {
     case .load(let reload): await risks(ofLoading: reload)
-    case .departure(let node): strictRisks(without: node) + handoverRisks(from: node)
+    case .departure(let node): strictRisks(without: node) + handoverRisks(from: node) + lastReplicaRisks(node)
     case .removal(let node, let afterDrain): losses(without: node, afterDrain: afterDrain)
     default: []
     }
@@ -92,6 +92,21 @@ extension ServiceCoordinator {
       return Risk(
         .noMajority, "service \(service.name) has `strict: yes`, and would have no synchronous replica without \(node)",
         remedy: "set `strict: no` to allow unreplicated writes", price: "commits block while \(node) is off")
+    }
+  }
+
+  private func lastReplicaRisks(_ node: NodeName) -> [Risk] {
+    let views: ServiceViews = views
+    return plan.services.filter(\.hasCopies).compactMap { service in
+      guard let leader: NodeName = views.leader(of: service.name),
+        let copies: [NodeName] = views[leader, service.name]?.copies,
+        copies.contains(node), copies.count > 1, copies.count(where: { $0 != node && intents.drains[$0] == nil }) < 2
+      else { return nil }
+      let state: String = leader == node ? "will be" : "is"
+      return Risk(
+        .leaderLacks,
+        "\(node) \(state) the last synchronous replica of \(service.name): while it is off, no node can take over from the leader"
+          + (service.isAutomatic ? ". While it runs, it takes over despite the drain" : ""))
     }
   }
 

@@ -87,6 +87,8 @@ final class ServiceLane: @unchecked Sendable {
   private var handedOverAt: Instant?
   private var leaderSeen: Term?
   private var isStopped = false
+  /// The last check knew of the pause.
+  private var hasCheckedInPause: Bool = false
   private let shown: Mutex<ServiceView>
   private let handsOver: Atomic<Bool>
 
@@ -126,9 +128,21 @@ final class ServiceLane: @unchecked Sendable {
   func stop(isRemoved: Bool = false) {
     queue.async { [self] in
       ask(ServiceWish(service: name))
-      if isRemoved { tell(.removed) }
+      if isRemoved { release() }
       isStopped = true
       leader = nil
+    }
+  }
+
+  private func release() {
+    var context: HookContext = HookContext(of: node)
+    // The other members may have removed the service first, and the lease with it.
+    context.isLeading = node.voter.record?.leader == node.me
+    tell(.removed)
+    guard node.setup.databases.contains(node.me) else { return }
+    hookQueue.async { [hooks, context, around, name] in
+      let result: HookResult = hooks.run(.release, context)
+      if !result.reason.isEmpty { around.record(result.eventKind, name, result.reason) }
     }
   }
 
@@ -192,6 +206,7 @@ final class ServiceLane: @unchecked Sendable {
     let isNew = shown.withLock { shown in
       defer { shown = view }
       return shown.phase != view.phase || shown.leader != view.leader || shown.isStreaming != view.isStreaming
+        || shown.isPaused != view.isPaused
     }
     handsOver.store(node.isHandingOver, ordering: .releasing)
     if isNew { around.changed() }
@@ -299,7 +314,10 @@ final class ServiceLane: @unchecked Sendable {
         noteFindings(hook, context, result)
         let report = hook == .check ? believed(result.report, after: Clock.monotonic - began) : result.report
         if let report, !isStopped { watchLeader(report) }
+        if hook == .check { hasCheckedInPause = context.isPaused }
         tell(.hookEnded(hook, result.outcome, report))
+        // The next check is then due at once.
+        if context.isPaused != node.isPaused { tell(.paused(node.isPaused)) }
       }
     }
   }
@@ -395,6 +413,8 @@ final class ServiceLane: @unchecked Sendable {
     view.sinceUnixNanoseconds = changedAt?.dated(by: .now).unixNanoseconds ?? 0
     if let handedOverAt, Clock.monotonic - handedOverAt < .seconds(15) { view.hasHandedOver = true }
     view.database = database
+    // `afloat pause` waits for this: the check lets the leader's database start as a primary.
+    if view.role == .leader, node.setup.marksEachStart, !hasCheckedInPause { view.isPaused = false }
     (view.commandsDone, view.commandError) = commands
     return view
   }

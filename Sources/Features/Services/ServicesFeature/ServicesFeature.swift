@@ -3,7 +3,6 @@
 package import AgentKit
 internal import Control
 internal import Glibc
-internal import PostgreSQL
 
 package enum ServicesFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
@@ -15,7 +14,7 @@ package enum ServicesFeature: Feature {
           logger: context.logger)
       }
       return [
-        FormerReplica(coordinator: coordinator, context: context), coordinator,
+        DatabaseDeparture(coordinator: coordinator, context: context), coordinator,
         PasswordController(coordinator: coordinator),
         ServiceRoutes(coordinator: coordinator, board: context.board),
       ]
@@ -23,10 +22,7 @@ package enum ServicesFeature: Feature {
   }
 
   package static func runIfChild(_ arguments: [String]) {
-    guard arguments.first?.hasSuffix("/\(PostgreSQLHooks.programName)") ?? false else { return }
-    var environment: [String: String] = [:]
-    for name in PostgreSQLHooks.variables { if let value = getenv(name) { environment[name] = String(cString: value) } }
     // The exit handlers of OpenSSL would free memory that a probe's thread still uses.
-    _exit(PostgreSQLHooks.run(Array(arguments.dropFirst()), environment: environment))
+    if let status: Int32 = PostgreSQLCommand.run(arguments) { _exit(status) }
   }
 }

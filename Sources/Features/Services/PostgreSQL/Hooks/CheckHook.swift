@@ -18,13 +18,18 @@ struct CheckHook {
       cluster.session.upkeepAt = Clock.monotonic + Self.upkeepInterval
       cluster.session.details = nil
       cluster.roles.endWaitingProbes()
-      // A replaced pg_hba.conf may keep Afloat itself out, so the files come first. Data of no term yet is not Afloat's to change.
-      if !cluster.terms.isPaused, cluster.postmaster != nil, Files.exists(cluster.passwordFile) {
+      // A replaced pg_hba.conf may keep Afloat itself out, so the files come first.
+      if !cluster.terms.isPaused, cluster.postmaster != nil, cluster.isManaged {
         do throws(HookEnd) { try cluster.settingsFiles.prepare() } catch { problems.append(error.reason) }
       }
     }
     if !cluster.terms.isPaused { cluster.process.hastenShutdownOfReplica() }
     var report = try report()
+    do throws(HookEnd) { try setStartMode(report) } catch { problems.append(error.reason) }
+    // At the first start, the roles of the machine on which `afloat init` ran count as its data.
+    if cluster.terms.isFounder, cluster.terms.firstTerm == nil, !report.holdsUserData, report.role != .none {
+      report.holdsUserData = (try? cluster.connect().holds(Self.hasRoles)) ?? true
+    }
     if report.role == .stopped || (report.role == .follower && !report.isFit), let error = cluster.process.replayError {
       report.reason = error
     }
@@ -34,29 +39,72 @@ struct CheckHook {
     if isDue, report.start != "", let connection = try? cluster.connect() {
       if !cluster.terms.isPaused { problems += reconcile(report, connection) }
       // The files may have changed meanwhile.
-      cluster.session.details = try? DebianCluster(cluster.terms, cluster.session).checkHook.details(
+      cluster.session.details = try? cluster.reread.checkHook.details(
         report, connection, problems: problems)
     }
     return report
   }
 
+  private static let hasRoles: String = """
+    exists(select from pg_authid where (oid >= 16384 or rolpassword is not null) and rolname <> '\(DebianCluster.role)')
+    """
+
+  private func setStartMode(_ report: CopyReport) throws(HookEnd) {
+    let wasPaused: Bool = exchange(&cluster.session.wasPaused, with: cluster.terms.isPaused)
+    guard cluster.isManaged, report.role == .leader || report.role == .follower else { return }
+    guard cluster.terms.isPaused else { return try cluster.starts.keepStandby() }
+    if cluster.terms.isLeading { try cluster.starts.allowPrimary() }
+    if !wasPaused, report.role == .follower { cluster.session.notify(cluster.starts.advice) }
+  }
+
   /// `pg_upgrade` and `pg_upgradecluster` start the server for themselves, and a further session would keep them from stopping it.
   private var isPrivateServer: Bool {
-    cluster.lines(of: "\(cluster.data)/postmaster.opts").contains {
+    Files.lines(of: "\(cluster.data)/postmaster.opts").contains {
       $0.contains("\"-b\"") || $0.contains("hba_file=/tmp/")
     }
   }
 
   func report() throws(HookEnd) -> CopyReport {
     var report = try serverReport()
-    cluster.supervision.note(report)
-    report.history = report.history.map(cluster.supervision.corrected)
+    if let history: History = report.history {
+      report.history = try corrected(history, isStreaming: report.isStreaming)
+      if report.history == nil { (report.isFit, report.reason) = (false, Self.searchReason) }
+    }
     report.hasOwnWrites =
       report.role == .follower && report.history.map { $0.applied == cluster.session.ownWritesAt } == true
     return report
   }
 
-  private func serverReport() throws(HookEnd) -> CopyReport {
+  static let searchReason: String = "this replica's WAL position is unknown until Afloat has searched its WAL"
+  /// The next check goes on with the search.
+  private static let searchTime: TimeSpan = .milliseconds(500)
+
+  /// Nil while `ForkSearch` has no result. A stream follows a comparison with the leader, so it makes the search needless.
+  func corrected(_ history: History, isStreaming: Bool = false) throws(HookEnd) -> History? {
+    guard let place: Int = history.stretches.lastIndex(where: { $0.term != nil }),
+      history.stretches[place].term?.node != cluster.terms.node
+    else { return history }
+    let (mark, session) = (history.stretches[place], cluster.session)
+    let stretch: Range<UInt64> = mark.start..<max(mark.start, min(history.end(of: place), history.applied))
+    // These lines have the pid and the time of the start.
+    let process: [String] = Array(Files.lines(of: "\(cluster.data)/postmaster.pid").prefix(3))
+    let records: WALRecords = WALRecords(cluster.wal, programs: cluster.programs)
+    var search: ForkSearch = ForkSearch(stretch: stretch, oldest: 0, result: ForkSearch.Result.none)
+    if !isStreaming {
+      let known = session.forkSearch.flatMap { $0.process == process && $0.mark == mark ? $0.search : nil }
+      search = known ?? ForkSearch(stretch: stretch, oldest: records.oldestPosition(before: history.applied))
+    }
+    let deadline: Instant = Clock.monotonic + Self.searchTime
+    while search.result == nil, Clock.monotonic < deadline {
+      let part: Range<UInt64> = search.nextPart(segmentSize: cluster.wal.segmentSize)
+      let (stops, heartbeats) = try records.stopsAndHeartbeats(in: part, mayBeEmpty: true)
+      search.add(stops: stops, heartbeats: heartbeats, in: part)
+    }
+    session.forkSearch = (process, mark, search)
+    return search.corrected(history)
+  }
+
+  func serverReport() throws(HookEnd) -> CopyReport {
     if cluster.dataCopy.isTorn {
       return CopyReport(role: .none, isFit: false, reason: "pg_rewind was interrupted, so the replica must be rebuilt")
     }
@@ -119,13 +167,19 @@ struct CheckHook {
       try connection.ask("set statement_timeout = 0")
     }
     var report = CopyReport(role: .leader, process: cluster.postmaster)
-    if !cluster.session.isInHurry, cluster.terms.isLeading {
+    let switches: [UInt64] = cluster.wal.history.switches
+    let mark: Term? = state.marks.history(state.identity, switches: switches, end: .max, applied: .max).stretches.last?
+      .term
+    // The message shows that a term is in force, so it waits for the term's mark.
+    if !cluster.session.isInHurry, cluster.terms.isLeading, mark == cluster.terms.term ?? mark {
       report.committed = UInt64(
         try connection.row("select pg_wal_lsn_diff(pg_logical_emit_message(true, 'afloat', ''), '0/0')")[0])
     }
-    report.flushed = try flushedPositions(connection)
+    let streams: [ReplicaNames.Stream] = try streams(connection)
+    if cluster.terms.isLeading { try? cluster.roles.updateNames(of: streams) }
+    report.flushed = Self.flushedPositions(of: streams)
     let end = max(state.end, report.committed ?? 0)
-    report.history = state.marks.history(state.identity, switches: cluster.wal.history.switches, end: end, applied: end)
+    report.history = state.marks.history(state.identity, switches: switches, end: end, applied: end)
     report.needsTransfer = !cluster.slots.logicalSlotFiles.isEmpty
     report.unreachable = unreachableReplicas(among: report.flushed.keys)
     return report
@@ -145,17 +199,19 @@ struct CheckHook {
   }
 
   /// Reads no catalog, so that no lock holds it up.
-  func flushedPositions(_ connection: Connection) throws(HookEnd) -> [NodeName: UInt64] {
-    let rows = try connection.ask(
+  func streams(_ connection: Connection) throws(HookEnd) -> [ReplicaNames.Stream] {
+    try connection.ask(
       """
-      select application_name, pg_wal_lsn_diff(flush_lsn, '0/0')
+      select application_name, slot_name, pg_wal_lsn_diff(flush_lsn, '0/0')
       from pg_stat_get_wal_senders() sender join pg_stat_get_activity(null) using (pid)
+        join pg_get_replication_slots() on active_pid = pid
       where sender.state = 'streaming' and flush_lsn is not null
-        and pid in (select active_pid from pg_get_replication_slots() where slot_name ~ '^afloat_')
-      """)
-    return rows.reduce(into: [:]) { all, row in
-      if let name = row[0].flatMap({ NodeName($0) }) { all[name] = row[1].flatMap { UInt64($0) } }
-    }
+      """
+    ).compactMap { cluster.names.stream(named: $0[0] ?? "", slot: $0[1] ?? "", flushed: UInt64($0[2] ?? "") ?? 0) }
+  }
+
+  private static func flushedPositions(of streams: [ReplicaNames.Stream]) -> [NodeName: UInt64] {
+    streams.reduce(into: [:]) { $0[$1.node] = $1.flushed }
   }
 
   /// The server responds, and somebody holds a lock on a catalog. The marks cannot have changed, so only the positions are read.
@@ -164,7 +220,7 @@ struct CheckHook {
     let end = UInt64(try connection.row("select pg_wal_lsn_diff(pg_current_wal_flush_lsn(), '0/0')")[0]) ?? 0
     var report = last
     report.history = last.history.map { History(identity: $0.identity, stretches: $0.stretches, end: end) }
-    (report.flushed, report.committed) = (try flushedPositions(connection), nil)
+    (report.flushed, report.committed) = (try Self.flushedPositions(of: streams(connection)), nil)
     return report
   }
 

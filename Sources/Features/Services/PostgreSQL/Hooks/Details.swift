@@ -10,7 +10,7 @@ internal import Services
 extension CheckHook {
   func details(_ report: CopyReport, _ connection: Connection, problems: [String]) -> DatabaseDetails {
     var details = DatabaseDetails()
-    details.problems = problems + [cluster.process.diskProblem].compactMap(\.self)
+    details.problems = problems + [cluster.process.diskProblem, cluster.stateFile.error].compactMap(\.self)
     details.extensions = installedExtensions
     // Its absence marks an older release, so it is there after an error too.
     details.access = .init(hasPassword: false, passwordKey: RolePassword.keyID(of: cluster.terms.secret))
@@ -41,19 +41,20 @@ extension CheckHook {
 
   private func describeOverrides(_ details: inout DatabaseDetails) {
     for (name, required) in SettingsFiles.required {
-      guard let own = cluster.settings.operatorsEntry(name), !SettingsFiles.satisfies(name, own.value, required) else {
-        continue
+      let own = cluster.settings.entries.last {
+        $0.name == name && !$0.isAfloats && !($0.file == cluster.settingsFiles.automaticFile && $0.value == required)
       }
+      guard let own, !SettingsFiles.satisfies(name, own.value, required) else { continue }
       if cluster.settings.entry(name) != own {
         details.notes.append("Afloat overrides \(name) = '\(own.value)' in \(own.file) with '\(required)'")
-      } else if name == "listen_addresses", !cluster.settingsFiles.missesVIP(listeningOn: own.value) {
+      } else if name == "listen_addresses", cluster.settingsFiles.mayServeClients(listeningOn: own.value) {
         details.notes.append(
           "\(own.file) sets \(name) = '\(own.value)'; make sure that this includes the node's address and the VIP")
       } else {
         details.problems.append("\(own.file) sets \(name) = '\(own.value)', but Afloat needs '\(required)'")
       }
     }
-    for (name, value) in cluster.settingsFiles.configuredSettings where !cluster.settingsFiles.isTemporary(name) {
+    for (name, value) in cluster.settingsFiles.configuredSettings where !cluster.settingsFiles.isEnforced(name) {
       guard let winner = cluster.settings.entry(name.lowercased()), !winner.isAfloats, winner.value != value else {
         continue
       }
@@ -111,8 +112,7 @@ extension CheckHook {
     // Afloat, a restore or an earlier life as a standby sets the others.
     let altered = cluster.settings.entries.filter { $0.file == cluster.settingsFiles.automaticFile }.map(\.name).filter
     { name in
-      !cluster.settingsFiles.isTemporary(name) && !["synchronous_standby_names", "restore_command"].contains(name)
-        && !name.hasPrefix("recovery_") && !name.hasPrefix("primary_")
+      !cluster.settingsFiles.isEnforced(name) && name != "restore_command" && !name.hasPrefix("recovery_")
     }
     details.alteredSettings = Array(Set(altered).sorted().prefix(DatabaseDetails.maximumNameCount))
   }
@@ -234,12 +234,7 @@ extension CheckHook {
 
   /// Root often leaves a backup of a file there.
   private var unreadableEntry: String? {
-    Files.entries(of: cluster.data).sorted().first { name in
-      guard let status = Files.status(of: "\(cluster.data)/\(name)"), status.st_uid != cluster.account.id else {
-        return false
-      }
-      return status.st_mode & (status.st_gid == cluster.account.group ? 0o040 : 0o004) == 0
-    }
+    Files.entries(of: cluster.data).sorted().first { access("\(cluster.data)/\($0)", R_OK) != 0 && errno == EACCES }
   }
 
   private static let stallTime = TimeSpan.seconds(5)

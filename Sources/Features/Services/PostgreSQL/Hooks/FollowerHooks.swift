@@ -26,7 +26,7 @@ extension RoleHooks {
     let own = try ServerState(connection)
     guard !own.isLeader else { throw .tryAgain("PostgreSQL runs as a primary here, and must be demoted first") }
     do {
-      try cluster.permitStream(from: peer, start: compare(own, with: peer).start)
+      try cluster.permitStream(from: peer, compare(own, with: peer))
     } catch {
       // A refused sign-in or a long replay is no reason to end a stream from that very leader.
       if error.isPassing, try ReplayState(connection).sender == peer.address { return }
@@ -90,8 +90,8 @@ extension RoleHooks {
     if cluster.settingsFiles.hidesRestoreCommand || cluster.session.archiveReplay?.position != position {
       cluster.session.archiveReplay = (position, Clock.monotonic)
     }
-    try cluster.dataCopy.keepWALForRewind(false)
-    if cluster.settingsFiles.hidesRestoreCommand { try cluster.settingsFiles.cleanAutomaticSettings() }
+    try cluster.stateFile.update { $0.keepsWALForRewind = false }
+    try cluster.settingsFiles.enforce(hidesArchive: false)
     return cluster.session.archiveReplay.map { Clock.monotonic < $0.since + Self.archiveStallTime } ?? false
   }
 
@@ -124,7 +124,7 @@ extension RoleHooks {
   /// Returns when no receiver is connected to another node than `peer`.
   func change(to peer: Peer?, _ connection: Connection) throws(HookEnd) {
     try cluster.settingsFiles.setSource(peer)
-    try cluster.settingsFiles.apply("primary_conninfo", cluster.settingsFiles.source(peer), connection)
+    try cluster.settingsFiles.apply("primary_conninfo", cluster.settingsFiles.source(peer).connection, connection)
     // A receiver that is still connecting does not say to whom, so its age has to tell.
     let now = try connection.row("select extract(epoch from clock_timestamp())")[0]
     let earlier = """

@@ -38,18 +38,16 @@ struct RoleHooks {
         try cluster.slots.dropLeadersSlots(cluster.connect())
       }
       try cluster.slots.adoptTransferredSlots()
-      let hadTemporary = cluster.settingsFiles.hasTemporarySettings
-      if hadTemporary {
-        let needsArchive = cluster.settingsFiles.archiveHasNextTimeline
-        try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: !needsArchive)
-        if needsArchive {
-          _ = try cluster.connect().wait(
-            until: "current_setting('restore_command') !~ '^false #'", within: .milliseconds(200))
-        }
+      let hadRaised: Bool = cluster.settingsFiles.hasRaisedLimits
+      let needsArchive: Bool = cluster.settingsFiles.archiveHasNextTimeline
+      try cluster.settingsFiles.enforce(limits: [:], hidesArchive: !needsArchive)
+      if needsArchive {
+        _ = try cluster.connect().wait(
+          until: "current_setting('restore_command') !~ '^false #'", within: .milliseconds(200))
       }
       try endRecovery(cluster.connect())
       // At the first start no client and no replica is there yet, so a lowered limit can come into force.
-      if hadTemporary, state.marks.stretches.isEmpty || isFirstStart, try needsRestart(cluster.connect()) {
+      if hadRaised, state.marks.stretches.isEmpty || isFirstStart, try needsRestart(cluster.connect()) {
         try restart()
       }
     }
@@ -61,6 +59,7 @@ struct RoleHooks {
     cluster.forgetBeingAhead()
     try cluster.slots.forgetLeadersSlots()
     try mark(connection, term)
+    if !cluster.terms.isPaused { try? cluster.starts.keepStandby() }
   }
 
   private func endRecovery(_ connection: Connection) throws(HookEnd) {
@@ -108,16 +107,13 @@ struct RoleHooks {
       try cluster.process.stop(inOrder: false)
       return nil
     }
-    if cluster.postmaster != nil, let connection = try? cluster.connect(), let state = try? ServerState(connection) {
-      guard state.isLeader else {
-        try change(to: nil, connection)
-        return nil
-      }
-      cluster.supervision.noteDemotion(of: state)
+    if let connection = try? cluster.connect(), (try? ServerState(connection))?.isLeader == false {
+      try change(to: nil, connection)
+      return nil
     }
     if cluster.runsAsFollower {
       // Stopped now, it would begin its replay anew, and might never get to its end.
-      if try cluster.settingsFiles.setSource(nil) { cluster.settingsFiles.reload() }
+      try cluster.settingsFiles.setSource(nil)
       return nil
     }
     if cluster.terms.isPlanned, cluster.process.shutDown(within: .seconds(10)) {
@@ -135,7 +131,7 @@ struct RoleHooks {
   /// A leader starts as a leader again: as a standby it could not lower `max_connections` and the like.
   func restart() throws(HookEnd) {
     try cluster.settingsFiles.prepare()
-    try cluster.process.waitForPackage()
+    try UnitRequest.package.send()
     let connection = try? cluster.connect()
     let isLeader = connection.flatMap { try? ServerState($0) }?.isLeader ?? false
     if let error = try connection.map(cluster.process.configurationErrors)?.first {
@@ -146,9 +142,11 @@ struct RoleHooks {
       try cluster.settingsFiles.setSource(nil)
       return try cluster.process.startFollowing()
     }
-    try cluster.settingsFiles.cleanAutomaticSettings()
+    try cluster.settingsFiles.enforce(limits: [:])
     try cluster.archive.keepArchiveBacklog()
+    try cluster.starts.removeSignal()
     try cluster.process.start()
+    if !cluster.terms.isPaused { try cluster.starts.keepStandby() }
   }
 
   /// Has `count` of the copies acknowledge each write; returns when the server goes by it.
@@ -157,13 +155,15 @@ struct RoleHooks {
       throw .nowhere("`sync` needs a count followed by at least that many replica names, such as `sync 1 n2 n3`")
     }
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
-    let copies = count == 0 ? [] : Array(words.dropFirst())
-    let names = count == 0 ? "" : "ANY \(count) (\(copies.map { "\"\($0)\"" }.joined(separator: ", ")))"
     let connection = try cluster.connect()
-    try setAcknowledging(names, replicas: copies, isKnown: commitsWait)
+    let names: String = cluster.names.list(
+      count, of: words.dropFirst().compactMap { NodeName($0) }, streams: try cluster.checkHook.streams(connection),
+      replacing: synchronousList ?? "")
+    try setAcknowledging(names, isKnown: commitsWait)
     try cluster.settingsFiles.apply("synchronous_standby_names", names, connection)
     // The processes that send to the copies follow a moment later.
-    let listed = "application_name = any('{\(copies.map { "\"\($0)\"" }.joined(separator: ","))}')"
+    let listed =
+      "application_name = any('{\(ReplicaNames.names(in: names).map { "\"\($0)\"" }.joined(separator: ","))}')"
     let differing = "select from pg_stat_replication where state <> 'startup' and (sync_priority > 0) <> (\(listed))"
     let physical = "and pid not in (select active_pid from pg_replication_slots where slot_type = 'logical' and active)"
     guard try connection.wait(until: "not exists(\(differing) \(physical))", within: .seconds(2)) else {
@@ -173,7 +173,7 @@ struct RoleHooks {
     guard count > 0, !commitsWait else { return }
     // The postmaster takes a connection after it has told every process, and the checkpointer reads the files between checkpoints.
     try cluster.connectAnew().ask("checkpoint")
-    try setAcknowledging(names, replicas: copies, isKnown: true)
+    try setAcknowledging(names, isKnown: true)
   }
 
   /// The agent's checks take over after this time.
@@ -183,8 +183,8 @@ struct RoleHooks {
   private func waitForReplicas(_ count: Int, at end: UInt64, _ connection: Connection) {
     let deadline: Instant = Clock.monotonic + Self.replicaWaitTime
     while Clock.monotonic < deadline,
-      let flushed: [NodeName: UInt64] = try? cluster.checkHook.flushedPositions(connection),
-      flushed.values.count(where: { $0 >= end }) < count
+      let streams: [ReplicaNames.Stream] = try? cluster.checkHook.streams(connection),
+      streams.count(where: { $0.flushed >= end }) < count
     {
       Threads.sleep(.milliseconds(3))
     }

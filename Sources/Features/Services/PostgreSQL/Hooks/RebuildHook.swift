@@ -43,9 +43,10 @@ extension DataCopy {
     try cluster.process.stop(inOrder: false)
     try finishSwap()
     if let marks { try cluster.saveMarks(ofNewCopy: marks) }
-    try cluster.settingsFiles.setSource(peer)
     // Without a permit the copy waits for `follow`.
     if let copiedStart { try? cluster.permitStream(from: peer, comparedAt: copiedStart, within: Self.replayTimeout) }
+    try putBackOwnFiles()
+    try cluster.settingsFiles.setSource(peer)
     // A large copy replays for long before it answers.
     do { try cluster.process.startFollowing() } catch { if !cluster.runsAsFollower { throw error } }
   }
@@ -75,21 +76,30 @@ extension DataCopy {
       if cluster.checkHook.holdsUserData { throw RoleHooks.foreignData(peer.name) }
       return false
     }
-    if isTorn { return false }
+    if isTorn {
+      guard cluster.state.phase == .replaying, cluster.state.rewoundFrom == other.start, !cluster.terms.isReinit else {
+        return false
+      }
+      return try attemptRewind { () throws(HookEnd) in try replay(from: peer, comparedAt: other.start) }
+    }
     var relation: LocalReplica.Relation?
     if let replica { relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer) }
     if !cluster.terms.isReinit { try requireNoLoss(of: replica, relation, peer, other, remote) }
     if relation == .canFollow, !cluster.terms.isReinit {
-      try cluster.permitStream(from: peer, start: other.start)
+      try cluster.permitStream(from: peer, other)
       try cluster.roles.change(to: peer, cluster.connect())
       return true
     }
-    let fork = replica.flatMap { other.marks.fork(of: $0.history) }
+    // `pg_rewind` also takes back WAL that belongs to no term, so the marks alone decide here.
+    let history: History? = try replica == nil ? nil : cluster.checkHook.serverReport().history
+    var fork: UInt64? = history.flatMap(other.marks.fork)
+    // A restored primary has left the history before the switch of timelines, and `pg_rewind` would not notice.
+    if let place: UInt64 = fork, try WALSample(before: place, in: cluster.wal)?.matches(remote) == false { fork = nil }
     if relation != .canFollow, relation != .tooOld { try keepDivergedWAL(from: fork) }
     cluster.forgetBeingAhead()
     try cluster.archive.spoolOwedSegments()
-    guard relation == .diverged, !cluster.terms.isReinit, let fork, let replica else { return false }
-    return rewind(replica.history, at: fork, to: peer, remote)
+    guard relation == .diverged, !cluster.terms.isReinit, let fork else { return false }
+    return try attemptRewind { () throws(HookEnd) in try rewind(at: fork, to: peer, remote) }
   }
 
   /// Throws if replacing the data here would destroy writes that only an operator may give up.
@@ -103,7 +113,7 @@ extension DataCopy {
       throw .tryAgain("the data here cannot be compared with the leader's until PostgreSQL runs")
     }
     // A server that has only received WAL has nothing but what its marks say.
-    guard !cluster.terms.mayDiscard, relation == .diverged || keepsWALForRewind else { return }
+    guard !cluster.terms.mayDiscard, relation == .diverged || cluster.state.keepsWALForRewind else { return }
     guard try OwnWrites(cluster, replica.history).exist(beside: leader, remote) else { return }
     cluster.session.ownWritesAt = replica.history.applied
     throw .notHere("this node has writes that were made outside Afloat's control, and \(peer.name) lacks them")
@@ -115,7 +125,7 @@ extension DataCopy {
 
   /// This node's slot keeps the log from the end of the copy until the server here streams.
   private func slotOption(at peer: Peer) throws(HookEnd) -> [String] {
-    let slot = ReplicationSlots.slot(of: cluster.terms.node.text)
+    let slot = cluster.names.slot(of: cluster.terms.node)
     let isFree = """
       exists(select from pg_replication_slots where slot_name = '\(slot)' and not active and wal_status is distinct from 'lost')
       """

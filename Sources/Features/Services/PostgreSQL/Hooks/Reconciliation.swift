@@ -11,7 +11,7 @@ extension CheckHook {
   func reconcile(_ report: CopyReport, _ connection: Connection) -> [String] {
     // A database that no term has written is not ours yet, and nothing would limit the log that its slots keep.
     guard report.history?.stretches.contains(where: { $0.term != nil }) ?? (report.role == .follower),
-      Files.exists(cluster.passwordFile)
+      cluster.isManaged
     else { return [] }
     var errors: [String] = []
     func attempt(_ step: () throws -> Void) {
@@ -19,18 +19,20 @@ extension CheckHook {
     }
     attempt { try cluster.process.stopIfNobodyGetsIn(connection) }
     if report.isStreaming { attempt { try cluster.process.renewReceiverIfWALIsGone(report, connection) } }
-    attempt { try removeLeftovers(connection) }
     if report.role == .leader || report.isStreaming { attempt { try cluster.process.keepHistoryFile() } }
-    if cluster.settingsFiles.hasTemporarySettings, report.isStreaming || report.role == .leader {
-      attempt { try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: report.role == .follower) }
+    if report.isStreaming || report.role == .leader {
+      attempt { try cluster.settingsFiles.enforce(limits: [:], hidesArchive: true) }
     }
     attempt { try cluster.dataCopy.rememberWALDisk() }
     if let history = report.history, cluster.settings["recovery_min_apply_delay"] ?? "0" == "0" {
       attempt { try cluster.saveMarks(history, connection) }
     }
     attempt {
-      try cluster.dataCopy.keepWALForRewind(
-        report.role == .leader ? !cluster.terms.isLeading : !report.isStreaming && cluster.dataCopy.keepsWALForRewind)
+      // The next `prepare` applies it.
+      try cluster.stateFile.update {
+        $0.keepsWALForRewind =
+          report.role == .leader ? !cluster.terms.isLeading : !report.isStreaming && $0.keepsWALForRewind
+      }
     }
     attempt { try cluster.roleAccess.endStrangers(connection) }
     attempt { try cluster.slots.makeSlots(connection, reserve: report.role == .leader) }
@@ -39,7 +41,7 @@ extension CheckHook {
       guard cluster.terms.isLeading, report.history?.stretches.last?.term?.node == cluster.terms.node else {
         return errors
       }
-      if !report.flushed.isEmpty { cluster.supervision.forgetLoneCommits() }
+      if !report.flushed.isEmpty { attempt { try cluster.stateFile.update { $0.hadLoneCommits = false } } }
       attempt { try cluster.process.checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
       attempt { try cluster.slots.inherit(connection) }
@@ -49,12 +51,11 @@ extension CheckHook {
     } else {
       cluster.session.storedPassword = nil
       attempt { try restartIfUnusable(connection) }
-      if report.isStreaming { attempt { try cluster.settingsFiles.hideRestoreCommand() } }
       if !report.isStreaming, leaderFacts != nil { attempt { try releaseHeldReplay(connection) } }
       attempt { try cluster.process.restartIfReplayIsStuck(report, connection) }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
       cluster.dataCopy.removeAbandonedCopy()
-      cluster.supervision.forgetLoneCommits()
+      attempt { try cluster.stateFile.update { $0.hadLoneCommits = false } }
       attempt { try replaceOwnSource(connection, leader) }
       attempt { try cluster.slots.dropFormerSlot(connection) }
       attempt { try cluster.slots.dropLeadersSlots(connection) }
@@ -69,23 +70,6 @@ extension CheckHook {
       cluster.archive.archiveAsReplica(leader)
     }
     return errors
-  }
-
-  private func removeLeftovers(_ connection: Connection) throws(HookEnd) {
-    let names = cluster.settings.entries.filter { entry in
-      let required = SettingsFiles.required.first { $0.0 == entry.name }
-      let isUnwanted =
-        required.map { !SettingsFiles.satisfies($0.0, entry.value, $0.1) } ?? entry.name.hasPrefix("recovery_target")
-      return entry.file == cluster.settingsFiles.automaticFile && isUnwanted
-        && entry.name.allSatisfy { $0.isLetter || $0 == "_" }
-    }.map(\.name)
-    guard !names.isEmpty else { return }
-    for name in names { try connection.ask("alter system reset \(name)") }
-    cluster.session.notify(
-      "removed \(names.joined(separator: ", ")) from \(cluster.settingsFiles.automaticFile), "
-        + "to keep replication and failover working"
-    )
-    cluster.settingsFiles.reload()
   }
 
   // MARK: The role
@@ -177,12 +161,18 @@ extension CheckHook {
     cluster.session.replayHeldAt = replay.isHeld ? replay.applied : nil
   }
 
-  /// A standby from before the first start streams with its own settings until the role exists.
+  /// A standby from before the first start streams with its own settings until the role exists. A replica's names change with the
+  /// leader's release.
   private func replaceOwnSource(_ connection: Connection, _ facts: LeaderFacts) throws(HookEnd) {
-    guard let leader = leaderPeer, try ReplayState(connection).sender == leader.address,
-      try !connection.holds("current_setting('primary_conninfo') = '\(cluster.settingsFiles.source(leader))'")
+    guard let leader = leaderPeer, try ReplayState(connection).sender == leader.address else { return }
+    cluster.session.knowsNames[leader.name] = facts.state.knowsNames
+    let (source, slot) = cluster.settingsFiles.source(leader)
+    guard
+      try connection.row("select current_setting('primary_conninfo'), current_setting('primary_slot_name')") != [
+        source, slot,
+      ]
     else { return }
-    try cluster.permitStream(from: leader, comparedAt: facts.start)
+    try cluster.permitStream(from: leader, comparedAt: facts.state.start)
     try cluster.roles.change(to: leader, connection)
   }
 
@@ -200,7 +190,7 @@ extension CheckHook {
     probePeers(comparing: replica)
     let facts = leaderFacts
     if replay.sender == leader.address, let facts {
-      cluster.session.streamedMarks = facts.marks
+      cluster.session.streamedMarks = facts.state.marks
       cluster.forgetBeingAhead()
     }
     if let relation = facts?.relation, let replica {
@@ -209,9 +199,11 @@ extension CheckHook {
     guard cluster.terms.isPaused, cluster.runsAsFollower else { return }
     if !report.isStreaming {
       followWhilePaused(leader, facts, &report)
-    } else if replay.sender == leader.address, cluster.settings.entry("primary_conninfo")?.isAfloats == true {
-      // An older release has given the receiver a password that lasts.
-      if (try? cluster.settingsFiles.setSource(leader)) == true { cluster.settingsFiles.reload() }
+    } else if replay.sender == leader.address, cluster.settingsFiles.ownsSource,
+      cluster.settings["primary_conninfo"]?.contains(StreamPermit.File(cluster).path) == false
+    {
+      // An older release has given the receiver another password file.
+      _ = try? cluster.settingsFiles.setSource(leader)
     }
   }
 
@@ -219,10 +211,9 @@ extension CheckHook {
   private func followWhilePaused(_ leader: Peer, _ facts: LeaderFacts?, _ report: inout CopyReport) {
     var mayFollow = false
     if report.isDetached, let facts, facts.relation == .canFollow {
-      mayFollow = (try? cluster.permitStream(from: leader, comparedAt: facts.start)) != nil
+      mayFollow = (try? cluster.permitStream(from: leader, comparedAt: facts.state.start)) != nil
     }
     if (try? cluster.settingsFiles.setSource(mayFollow ? leader : nil)) == true {
-      cluster.settingsFiles.reload()
       cluster.session.comparedSince = Clock.monotonic
     }
     if mayFollow { report.isDetached = false }

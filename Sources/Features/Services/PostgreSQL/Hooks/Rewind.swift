@@ -1,91 +1,99 @@
 // A former leader usually has a few writes that its successor never got. `pg_rewind` takes them back and copies only the blocks that
 // they touched, where a new copy would take hours.
 
+internal import Glibc
 internal import Kernel
 internal import Primitives
-internal import Services
 
 extension DataCopy {
-  /// Outside the data folder, from which `pg_rewind` removes every file that the leader lacks.
-  var tornMark: String { "\(cluster.configuration)/afloat.rewinding" }
-  /// A rewind has begun and not ended. The data is a mix of two states, and only a new copy mends it.
-  var isTorn: Bool { Files.exists(tornMark) }
+  var isTorn: Bool { cluster.state.phase != .intact }
 
-  /// A rewind needs an orderly shutdown and an ordinary connection. Both are worth a wait, because a new copy may take hours.
+  /// A rewind needs an orderly shutdown, which is worth a wait, because a new copy may take hours.
   private static let shutdownTimeout = TimeSpan.seconds(600)
-  private static let connectionTimeout = TimeSpan.seconds(60)
   /// Rewound or copied data may replay this long before it asks the leader for WAL.
   static let replayTimeout = TimeSpan.seconds(3600)
 
   /// `pg_rewind` connects only once. Members on a slow link can miss the usual limit, which is made for failovers.
   private static let sourceOptions: String = "dbname=postgres connect_timeout=10 options=-cidle_session_timeout=0"
-  private static let connectionAttempts: Int = 3
+  /// `pg_rewind` has one exit status for all errors, so its messages tell which ones no later attempt can get past.
+  private static let proofs: [String] = [
+    "could not find previous WAL record", "could not read WAL record", "could not find common ancestor",
+    "wal_log_hints",
+    "could not open directory", "is of different type in source and target", "unexpected page modification",
+  ]
+  /// A failed attempt may have fetched gigabytes, so the pause after it is this many times as long as the attempt.
+  private static let pauseFactor: Int64 = 3
 
-  /// One failed connection does not prove that the leader is gone.
-  private func retrying(_ connect: () throws(HookEnd) -> Void) throws(HookEnd) {
-    for _ in 1..<Self.connectionAttempts {
-      if (try? connect()) != nil { return }
-      Threads.sleep(.milliseconds(500))
+  /// True if the replica follows the leader afterwards. False if no rewind can work; an event then has the proof.
+  func attemptRewind(_ work: () throws(HookEnd) -> Void) throws(HookEnd) -> Bool {
+    let began: Instant = Clock.monotonic
+    if let failed = cluster.session.failedRewind, began < failed.until { throw failed.error }
+    do throws(HookEnd) { try work() } catch {
+      guard !error.needsRebuild, cluster.state.phase != .torn else {
+        cluster.session.notify("the rewind failed, so the replica needs a full rebuild: \(error.reason)")
+        return false
+      }
+      try? putBackOwnFiles()
+      var end: HookEnd = error
+      end.reason =
+        "Afloat will try the rewind again: \(error.reason) (for a full copy, run afloat service NAME reinit \(cluster.terms.node))"
+      let pause: TimeSpan = min((Clock.monotonic - began) * Self.pauseFactor, Self.shutdownTimeout)
+      cluster.session.failedRewind = (end, Clock.monotonic + pause)
+      throw end
     }
-    try connect()
+    return true
   }
 
-  /// Clients often use up a new leader's connections for a while.
-  private func waitForOrdinaryConnection(to peer: Peer) throws(HookEnd) {
-    let deadline = Clock.monotonic + Self.connectionTimeout
-    while (try? Connection(peer.ordinaryKeywords)) == nil, Clock.monotonic < deadline {
-      try retrying { () throws(HookEnd) in _ = try peer.connect() }
-      Threads.sleep(.milliseconds(500))
+  func rewind(at fork: UInt64, to peer: Peer, _ leader: Connection) throws(HookEnd) {
+    let start: String = try ServerState(leader).start
+    // The leader's control file names its new timeline only after a checkpoint.
+    try leader.ask("checkpoint")
+    guard try RemoteWAL(leader, from: fork).hasSegments else {
+      throw .rebuild(RoleHooks.message(for: .tooOld, peer.name))
     }
+    // These two obstacles show while the server still runs. Clients often use up a new leader's ordinary connections for a while.
+    let growth: RewindGrowth = try RewindGrowth(cluster, leader)
+    try checkRoom(growth.needs(copying: 0), for: "a rewind")
+    _ = try Connection(peer.ordinaryKeywords + [("connect_timeout", "10")])
+    try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
+    try checkpointOnLastTimeline()
+    try setAside(prepareOddFiles() + tlsFiles + ["postgresql.auto.conf"])
+    try checkRoom(growth.needs(copying: runRewind(from: peer, isDry: true)), for: "a rewind")
+
+    var earlier = openSegments(before: fork)
+    setLogsAside()
+    try cluster.stateFile.update { ($0.phase, $0.tornIdentity) = (.torn, ControlFile(in: cluster.data)?.identity) }
+    _ = try runRewind(from: peer, isDry: false)
+    try restore(&earlier)
+    cluster.archive.forgetArchiveBacklog()
+    try cluster.stateFile.update { ($0.phase, $0.rewoundFrom, $0.hadLoneCommits) = (.replaying, start, false) }
+    try replay(from: peer, comparedAt: start)
   }
 
-  /// True if the copy follows the leader afterwards. Otherwise an event has the reason.
-  func rewind(_ here: History, at fork: UInt64, to peer: Peer, _ leader: Connection) -> Bool {
-    do throws(HookEnd) {
-      let start: String = try ServerState(leader).start
-      // The leader's control file names its new timeline only after a checkpoint.
-      try leader.ask("checkpoint")
-      guard try RemoteWAL(leader, from: fork).hasSegments else {
-        throw .rebuild(RoleHooks.message(for: .tooOld, peer.name))
-      }
-      // A restored primary has left the history before the switch of timelines, and `pg_rewind` would not notice.
-      guard try WALSample(before: fork, in: cluster.wal)?.matches(leader) != false else {
-        throw .rebuild("the WAL here differs from the leader's before the timeline switch")
-      }
-      try waitForOrdinaryConnection(to: peer)
-      try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
-      let arguments = [
-        "--target-pgdata=\(cluster.data)", "--no-ensure-shutdown",
-        "--source-server=\(cluster.access(to: peer, as: "afloat-copy")) \(Self.sourceOptions)",
-      ]
-      try checkpointOnLastTimeline()
-      try cluster.runTool("pg_rewind", arguments + ["--dry-run"])
-      // The leader's file would replace this node's own settings.
-      let own = cluster.read(cluster.settingsFiles.automaticFile)
-      let files = ownTLSFiles
-      var earlier = openSegments(before: fork)
-      setLogsAside()
-      try cluster.write(tornMark, "", mode: 0o644)
-      do throws(HookEnd) { try cluster.runTool("pg_rewind", arguments) } catch {
-        try? restore(files, in: cluster.data)
-        throw error
-      }
-      try restore(files, in: cluster.data)
-      try restore(&earlier)
-      if let own { try cluster.write(cluster.settingsFiles.automaticFile, own, mode: 0o600, isTheirs: true) }
-      cluster.archive.forgetArchiveBacklog()
-      try cluster.settingsFiles.setSource(peer)
-      try replay(from: leader, of: peer, comparedAt: start)
-      try cluster.remove([tornMark])
-      // `pg_rewind` also ends well where it sees nothing to do.
-      guard try ServerState(cluster.connect()).marks.stretches.last != here.stretches.last else {
-        throw .rebuild("pg_rewind found nothing to do")
-      }
-      return true
-    } catch {
-      cluster.session.notify("the rewind failed, so the replica may need a full rebuild: \(error.reason)")
-      return false
+  /// Returns the number of bytes to copy. `pg_rewind` prints that before it changes the first file.
+  private func runRewind(from peer: Peer, isDry: Bool) throws(HookEnd) -> UInt64 {
+    let arguments: [String] = [
+      "--target-pgdata=\(cluster.data)", "--no-ensure-shutdown",
+      "--source-server=\(cluster.access(to: peer, as: "afloat-copy")) \(Self.sourceOptions)", "--progress",
+    ]
+    let result: Program.Result
+    do {
+      result = try Program.run(
+        "\(cluster.programs)/pg_rewind", arguments: arguments + (isDry ? ["--dry-run"] : []), limit: 64 << 20,
+        timeout: DebianCluster.longestTool)
+    } catch { throw .tryAgain("\(error)") }
+    let lines: [Substring] = String(decoding: result.output, as: UTF8.self).split(whereSeparator: \.isNewline)
+    let plan: Substring? = lines.first { $0.contains("need to copy ") }
+    if plan == nil { try cluster.stateFile.update { $0.phase = .intact } }
+    guard result.ending == .exited(0) else {
+      let errors: String = lines.drop { !$0.contains("error: ") }.joined(separator: " ")
+      let end: HookEnd = errors.isEmpty ? HookEnd(result, of: "pg_rewind") : .tryAgain(String(errors.prefix(600)))
+      throw Self.proofs.contains { errors.contains($0) } ? .rebuild(end.reason) : end
     }
+    guard let mebibytes = plan?.split(separator: " ").lazy.compactMap({ UInt64($0) }).first else {
+      throw .rebuild("pg_rewind found nothing to do")
+    }
+    return mebibytes << 20
   }
 
   /// In PostgreSQL 15, `pg_rewind` takes the timeline from the last checkpoint, which may be older than the promotion.
@@ -94,9 +102,8 @@ extension DataCopy {
       let known = cluster.settingsFiles.controlData["Latest checkpoint's TimeLineID"].flatMap({ UInt32($0) }),
       known < cluster.wal.history.timeline
     else { return }
-    // The server writes WAL of its own, so the data must never start again as it is.
-    try cluster.write(tornMark, "", mode: 0o644)
-    try cluster.remove(["\(cluster.data)/standby.signal"])
+    try cluster.starts.removeSignal()
+    defer { _ = try? cluster.write(cluster.standbySignal, "") }
     let options = [
       "-c", "config_file=\(cluster.configuration)/postgresql.conf", "-c", "wal_keep_size=\(WALArchive.keepAll)",
     ]
@@ -105,41 +112,26 @@ extension DataCopy {
 
   // MARK: The WAL before the fork
 
-  private var keepMark: String { "\(cluster.configuration)/afloat.deposed" }
-  /// `pg_rewind` reads back to the last checkpoint before the fork, and a later checkpoint of a deposed leader would remove that WAL.
-  var keepsWALForRewind: Bool { Files.exists(keepMark) }
-
-  /// The next `prepare` applies it.
-  func keepWALForRewind(_ isOn: Bool) throws(HookEnd) {
-    if isOn {
-      try cluster.write(keepMark, "", mode: 0o644)
-    } else if keepsWALForRewind {
-      try cluster.remove([keepMark])
-    }
-  }
-
   /// `pg_rewind` removes the segments that the leader lacks, although the replay may begin in them. An open file outlasts that.
   private func openSegments(before fork: UInt64) -> [OpenSegment] {
     let size = cluster.wal.segmentSize
     let history = cluster.wal.history
     return cluster.wal.segments.filter { $0.start(size: size) + size <= fork && history.needs($0, size: size) }
-      .compactMap {
-        OpenSegment($0, in: cluster.wal, as: cluster.account)
-      }
+      .compactMap { OpenSegment($0, in: cluster.wal) }
   }
 
   /// An open file keeps its room on the disk, so each is closed as soon as possible.
   private func restore(_ earlier: inout [OpenSegment]) throws(HookEnd) {
     defer { earlier = [] }
-    let label = cluster.lines(of: "\(cluster.data)/backup_label").first { $0.hasPrefix("START WAL LOCATION: ") }
+    let label = Files.lines(of: "\(cluster.data)/backup_label").first { $0.hasPrefix("START WAL LOCATION: ") }
     guard let start = label?.split(separator: " ").dropFirst(3).first.flatMap({ UInt64(lsn: $0) }) else { return }
     let size = cluster.wal.segmentSize
     earlier.removeAll { $0.segment.start(size: size) + size <= start }
     while let open = earlier.popLast() {
       let path = "\(cluster.wal.path)/\(open.segment.name)"
       guard !Files.exists(path) else { continue }
-      try cluster.write("\(cluster.wal.path)/archive_status/\(open.segment.name).done", "", mode: 0o600, isTheirs: true)
-      try cluster.write(path, open.content(size: size), mode: 0o600, isTheirs: true)
+      try cluster.write("\(cluster.wal.path)/archive_status/\(open.segment.name).done", "")
+      try Files.update(path, with: open.content(size: size), mode: 0o600)
     }
     guard cluster.wal.segments.contains(where: { $0.name.hasSuffix(Segment.number(of: start, size: size)) }) else {
       throw .rebuild("no node has the WAL of the last common checkpoint")
@@ -147,26 +139,49 @@ extension DataCopy {
   }
 
   /// The server answers once it has replayed up to the end of the rewind. It may take long, as long as it is on its way there.
-  private func replay(from leader: Connection, of peer: Peer, comparedAt start: String) throws(HookEnd) {
-    // No `follow` renews a permit meanwhile. A leader loses its role only with its process.
-    func permitStream() throws(HookEnd) {
-      if (try? ServerState(leader)) != nil {
-        return try cluster.permitStream(from: peer, start: start, within: Self.replayTimeout)
-      }
-      // The connection of the comparison was idle throughout the rewind, which may have congested the link.
-      try retrying { () throws(HookEnd) in
-        try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
-      }
-    }
-    try permitStream()
-    do throws(HookEnd) { return try cluster.process.startFollowing() } catch {
-      if cluster.postmaster == nil { throw error }
-    }
+  func replay(from peer: Peer, comparedAt start: String) throws(HookEnd) {
+    // No `follow` renews the permit meanwhile. A leader loses its role only with its process.
+    try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
+    try putBackOwnFiles()
+    try cluster.settingsFiles.setSource(peer)
     let deadline = Clock.monotonic + Self.replayTimeout
-    while cluster.postmaster != nil, Clock.monotonic < deadline {
-      try permitStream()
-      if (try? cluster.process.waitForAnswer()) != nil { return }
+    do throws(HookEnd) { try cluster.process.startFollowing() } catch {
+      guard cluster.postmaster != nil || cluster.process.startFailure != nil else { throw error }
+      repeat {
+        guard cluster.postmaster != nil, Clock.monotonic < deadline else {
+          throw .rebuild("the replica did not start after pg_rewind: \(cluster.process.replayError ?? error.reason)")
+        }
+        try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
+      } while (try? cluster.process.waitForAnswer()) == nil
     }
-    throw .tryAgain("the replica did not start after pg_rewind: see /var/log/postgresql")
+    try cluster.stateFile.update { ($0.phase, $0.rewoundFrom) = (.intact, nil) }
+  }
+}
+
+/// The space that a rewind takes. It copies all of the leader's WAL, and removes the files here only afterwards.
+private struct RewindGrowth {
+  private let data: String
+  private var others: [(directory: String, bytes: UInt64)]
+  /// The part of the copied bytes that does not go to the data directory's disk, or at least so much.
+  private var elsewhere: UInt64
+
+  init(_ cluster: DebianCluster, _ leader: Connection) throws(HookEnd) {
+    data = cluster.data
+    let files: [[String?]] = try leader.ask("select name, size from pg_ls_waldir()")
+    func sum(_ rows: [[String?]]) -> UInt64 { rows.reduce(0) { $0 + (UInt64($1[1] ?? "") ?? 0) } }
+    others = [(cluster.wal.path, sum(files.filter { !Files.exists("\(cluster.wal.path)/\($0[0] ?? "")") }))]
+    elsewhere = sum(files)
+    for row in try leader.ask("select spcname, pg_tablespace_location(oid) from pg_tablespace where oid >= 16384") {
+      guard let name: String = row[0], let location: String = row[1], location.hasPrefix("/") else { continue }
+      let used: UInt64 =
+        (try? cluster.runOnFiles("du", ["-sb", location + "/"])).flatMap { UInt64($0.prefix(while: \.isNumber)) } ?? 0
+      let bytes: UInt64 = max(cluster.dataCopy.size(of: name, leader), used) - used
+      others.append((location, bytes))
+      elsewhere += bytes
+    }
+  }
+
+  func needs(copying bytes: UInt64) -> [(directory: String, bytes: UInt64)] {
+    [(data, max(bytes, elsewhere) - elsewhere)] + others
   }
 }

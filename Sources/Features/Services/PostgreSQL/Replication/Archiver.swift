@@ -62,7 +62,7 @@ final class Archiver: Sendable {
   }
 
   /// Does nothing while an earlier round runs.
-  func start(_ jobs: [Job], _ commands: Commands, as account: Account) {
+  func start(_ jobs: [Job], _ commands: Commands) {
     let isFree = state.withLock { state in
       state.failures = state.failures.filter { failure in jobs.contains { $0.name == failure.key } }
       guard !jobs.isEmpty, !state.isRunning, Clock.monotonic >= state.nextAt else { return false }
@@ -72,7 +72,7 @@ final class Archiver: Sendable {
     guard isFree else { return }
     do {
       try Threads.start("archiver") { [self] in
-        work(jobs, commands, as: account)
+        work(jobs, commands)
         state.withLock { ($0.isRunning, $0.nextAt) = (false, Clock.monotonic + Self.retryInterval) }
       }
     } catch { state.withLock { $0.isRunning = false } }
@@ -85,14 +85,14 @@ final class Archiver: Sendable {
     while state.withLock({ $0.isRunning }), Clock.monotonic < deadline { Threads.sleep(.milliseconds(20)) }
   }
 
-  private func work(_ jobs: [Job], _ commands: Commands, as account: Account) {
+  private func work(_ jobs: [Job], _ commands: Commands) {
     var inARow = 0
     // Files that keep failing must not hold up the others.
     let failed = failures
     for job in jobs.filter({ failed[$0.name] == nil }) + jobs.filter({ failed[$0.name] != nil })
     where inARow < Self.maximumFailuresInARow && !state.withLock({ $0.isCancelled }) {
       do throws(HookEnd) {
-        try commands.shell.runAnywhere(
+        try commands.shell.run(
           ArchiveShell.expand(commands.archive, name: job.name, path: job.path), within: Self.timeout)
         inARow = 0
       } catch {
@@ -107,7 +107,7 @@ final class Archiver: Sendable {
           continue
         }
       }
-      account.acting { for marker in job.markers { try? Files.remove(marker) } }
+      for marker in job.markers { try? Files.remove(marker) }
     }
   }
 
@@ -117,7 +117,7 @@ final class Archiver: Sendable {
       guard let restore = commands.restore else { return false }
       let script = "(\(restore)\n) && \(condition); status=$?; rm -f %p; exit $status"
       let command = ArchiveShell.expand(script, name: name, path: "pg_wal/afloat.fetched")
-      return (try? commands.shell.runAnywhere(command, within: Self.timeout)) != nil
+      return (try? commands.shell.run(command, within: Self.timeout)) != nil
     }
     if fetches(job.name, and: "cmp -s %p '\(job.path)'") { return true }
     guard job.mayBeDuplicate else { return false }

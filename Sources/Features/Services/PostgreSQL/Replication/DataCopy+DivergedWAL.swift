@@ -24,7 +24,7 @@ extension DataCopy {
       count += Files.entries(of: older).count
       if count > most { try cluster.remove([older]) }
     }
-    try cluster.makeDirectory(directory)
+    try Files.makeOwnDirectory(directory)
     for segment in tail { try keepCopy(of: "\(cluster.wal.path)/\(segment.name)", as: "\(directory)/\(segment.name)") }
     cluster.session.notify(
       "kept \(tail.count) segment\(tail.count == 1 ? "" : "s") of diverged WAL in \(directory), "
@@ -42,14 +42,7 @@ extension DataCopy {
       )
     }
     try cluster.runOnFiles("dd", ["if=\(path)", "of=\(copy).new", "bs=1M", "conv=fsync", "status=none"])
-    try move("\(copy).new", to: copy)
+    try Files.move("\(copy).new", to: copy)
     try? Files.synchronizeDirectory(of: copy)
-  }
-
-  /// Renames as PostgreSQL's user.
-  func move(_ path: String, to other: String) throws(HookEnd) {
-    do { try cluster.account.acting { () throws(SystemError) in try Files.rename(path, to: other) } } catch {
-      throw .tryAgain("\(error)")
-    }
   }
 }

@@ -1,4 +1,5 @@
-// A rewind and a new copy bring the leader's data directory. The node's own certificates and logs outlast both.
+// A rewind and a new copy bring the leader's data directory. The node's own settings, certificates and logs outlast both, and so do
+// the files that `pg_rewind` would fail on. They wait outside the data directory meanwhile.
 
 internal import Glibc
 internal import Kernel
@@ -13,41 +14,92 @@ extension DataCopy {
   /// Older directories of logs are removed. A failed rewind and the copy after it make one each.
   private static let maximumLogCount = 4
 
-  /// The content of the TLS files in the data directory, by their paths below it. All or none, since a certificate needs its key.
-  var ownTLSFiles: [String: [UInt8]] {
-    var files: [String: [UInt8]] = [:]
-    for name in Self.tlsSettings.compactMap({ pathBelowData(cluster.settings[$0.key] ?? $0.value) }) {
-      // A key may be readable only by a group of PostgreSQL's user.
-      guard
-        let bytes = cluster.read("\(cluster.data)/\(name)")
-          ?? (try? cluster.runOnFiles("cat", ["--", "\(cluster.data)/\(name)"])).map({ Array($0.utf8) })
-      else {
-        cluster.session.notify("cannot read \(cluster.data)/\(name), so the leader's TLS files replace the local ones")
-        return [:]
-      }
-      files[name] = bytes
-    }
-    return files
+  /// Each entry is named by its path below the data directory, in hexadecimal.
+  private var aside: String { "\(cluster.store)/own-files" }
+
+  /// By their paths below the data directory.
+  var tlsFiles: [String] { Self.tlsSettings.compactMap { pathBelowData(cluster.settings[$0.key] ?? $0.value) } }
+
+  static func isPostgreSQLs(_ name: String) -> Bool {
+    let top: Substring = name.prefix { $0 != "/" }
+    return ["base", "global", "PG_VERSION"].contains(top)
+      || top.hasPrefix("pg_") && !["pg_log", "pg_stat_tmp"].contains(top) && !top.contains(".")
   }
 
-  func restore(_ files: [String: [UInt8]], in directory: String) throws(HookEnd) {
-    for (name, bytes) in files {
-      try cluster.makeDirectory(Files.parent(of: "\(directory)/\(name)"))
-      try cluster.write("\(directory)/\(name)", bytes, mode: 0o600, isTheirs: true)
+  /// `pg_rewind` handles only directories and regular files that it may write, and finds out too late. Returns those of the others
+  /// that are not PostgreSQL's, and makes the rest writable.
+  func prepareOddFiles() throws(HookEnd) -> [String] {
+    let places: [String] = ["", "pg_wal/"] + Files.entries(of: "\(cluster.data)/pg_tblspc").map { "pg_tblspc/\($0)/" }
+    let isOdd: String = "( ! -type f ! -type d -o ! -writable -o ! -readable -o -type d ! -executable ) -prune -print0"
+    let found: String = try cluster.runOnFiles(
+      "find",
+      places.map { "\(cluster.data)/\($0)" } + ["-mindepth", "1"] + isOdd.split(separator: " ").map(String.init))
+    let names: [String] = Set(found.split(separator: "\0")).map { String($0.dropFirst(cluster.data.count + 1)) }
+    for path in names.filter(Self.isPostgreSQLs).map({ "\(cluster.data)/\($0)" }) {
+      guard let mode: mode_t = Files.status(of: path)?.st_mode else { continue }
+      switch mode & S_IFMT {
+      case S_IFLNK: break
+      case S_IFDIR: chmod(path, mode | 0o700)
+      case S_IFREG: if chmod(path, mode | 0o600) != 0 { try keepCopy(of: path, as: path) }
+      default: unlink(path)
+      }
     }
+    return names.filter { !Self.isPostgreSQLs($0) }
+  }
+
+  /// A file that waits already is the node's own, and the one in its place is the leader's.
+  func setAside(_ names: [String]) throws(HookEnd) {
+    try Files.makeOwnDirectory(aside)
+    for name in Set(names).sorted() {
+      let (path, kept) = ("\(cluster.data)/\(name)", "\(aside)/\(Array(name.utf8).hexadecimal)")
+      guard let status: stat = Files.status(of: path), Files.status(of: kept) == nil else { continue }
+      do throws(HookEnd) { try moveAcrossDisks(path, to: kept) } catch {
+        throw status.st_mode & S_IFMT == S_IFDIR ? .rebuild("the user postgres cannot move \(path)") : error
+      }
+    }
+  }
+
+  /// Does nothing while the data is being replaced.
+  func putBackOwnFiles() throws(HookEnd) {
+    guard cluster.state.phase != .torn, !isSwapping, cluster.hasData else { return }
+    for entry in Files.entries(of: aside) {
+      guard let name: [UInt8] = [UInt8](hexadecimal: entry) else { continue }
+      let path: String = "\(cluster.data)/\(String(decoding: name, as: UTF8.self))"
+      try Files.makeOwnDirectory(Files.parent(of: path))
+      try cluster.remove([path])
+      try moveAcrossDisks("\(aside)/\(entry)", to: path)
+    }
+  }
+
+  /// After a crash one of the two places has the whole file.
+  private func moveAcrossDisks(_ path: String, to other: String) throws(HookEnd) {
+    if rename(path, other) != 0 {
+      guard errno == EXDEV else { throw .tryAgain("\(SystemError("move \(path) to \(other)", code: errno))") }
+      try cluster.remove(["\(other).new"])
+      try cluster.runOnFiles("cp", ["--archive", "--", path, "\(other).new"])
+      // PostgreSQL accepts a key that its group may read only from root.
+      if let status: stat = Files.status(of: path), status.st_uid != geteuid(), status.st_mode & S_IFMT == S_IFREG {
+        chmod("\(other).new", 0o600)
+      }
+      try cluster.runOnFiles("sync", ["--file-system", Files.parent(of: other)])
+      try Files.move("\(other).new", to: other)
+      try? Files.synchronizeDirectory(of: other)
+      try cluster.remove([path])
+    }
+    for changed in [other, path] { try? Files.synchronizeDirectory(of: changed) }
   }
 
   /// The logs tell why a former leader failed. The server must be stopped.
   func setLogsAside() {
     guard ServerSettings.isSame(cluster.settings["logging_collector"] ?? "off", "on"),
       let name = pathBelowData(cluster.settings["log_directory"] ?? "log"), !name.contains("/"),
-      name == "pg_log" || !name.hasPrefix("pg_") && name != "base" && name != "global",
+      !Self.isPostgreSQLs(name),
       !Files.entries(of: "\(cluster.data)/\(name)").isEmpty
     else { return }
     let parent = "\(cluster.store)/logs"
     let kept = "\(parent)/\(Clock.unixNanoseconds / 1_000_000)"
     do throws(HookEnd) {
-      try cluster.makeDirectory(parent)
+      try Files.makeOwnDirectory(parent)
       try cluster.remove(
         Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
       try checkRoom(forLogs: "\(cluster.data)/\(name)", in: parent)

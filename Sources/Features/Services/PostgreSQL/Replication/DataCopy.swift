@@ -20,22 +20,18 @@ struct DataCopy {
   private var swapMark: String { "\(cluster.data)/afloat.swap" }
   /// The old data is gone, and the new one is on its way to its place.
   private var movingMark: String { "\(cluster.data)/afloat.moving" }
-  /// The target of the link pg_wal, for the day when an operator empties the data directory.
-  private var walDiskFile: String { "\(cluster.configuration)/afloat.wal" }
 
   var isSwapping: Bool { Files.exists(swapMark) || Files.exists(movingMark) }
 
   func rememberWALDisk() throws(HookEnd) {
-    if Files.isLink(cluster.wal.path), let target = try? Files.resolved(cluster.wal.path) {
-      try cluster.write(walDiskFile, "\(target)\n", mode: 0o644)
-    } else if Files.exists(walDiskFile) {
-      try cluster.remove([walDiskFile])
+    try cluster.stateFile.update {
+      $0.walDisk = Files.isLink(cluster.wal.path) ? try? Files.resolved(cluster.wal.path) : nil
     }
   }
 
   /// Mount points below the data directory, relative to it.
   private var mounts: [String] {
-    cluster.lines(of: "/proc/self/mountinfo").compactMap { line in
+    Files.lines(of: "/proc/self/mountinfo").compactMap { line in
       let point = line.split(separator: " ").dropFirst(4).first ?? ""
       return point.hasPrefix("\(cluster.data)/") ? String(point.dropFirst(cluster.data.count + 1)) : nil
     }
@@ -50,14 +46,11 @@ struct DataCopy {
 
   func placesOfCopy(from leader: Connection) throws(HookEnd) -> CopyPlaces {
     // An operator may have removed the folder itself. Without the one above it, a disk is missing.
-    if !Files.exists(cluster.data) { makeDataDirectory() }
-    if Files.status(of: cluster.wal.path) == nil, let disk = cluster.lines(of: walDiskFile).first, Files.exists(disk) {
-      _ = cluster.account.acting { symlink(disk, cluster.wal.path) }
+    mkdir(cluster.data, 0o700)
+    if Files.status(of: cluster.wal.path) == nil, let disk = cluster.state.walDisk, Files.exists(disk) {
+      symlink(disk, cluster.wal.path)
     }
-    for name in attachments where name != "pg_wal" {
-      let isPostgreSQLs =
-        name.contains("/") || name.hasPrefix("pg_") && name != "pg_log" || name == "base" || name == "global"
-      guard isPostgreSQLs, !name.hasSuffix(".conf"), name != "pg_stat_tmp" else { continue }
+    if let name = attachments.first(where: { $0 != "pg_wal" && ($0.contains("/") || Self.isPostgreSQLs($0)) }) {
       throw .notHere(
         "\(cluster.data)/\(name) is a link or a mount point, which a rebuild cannot preserve: use a tablespace instead")
     }
@@ -78,19 +71,13 @@ struct DataCopy {
       needs.append((location, size(of: name, leader)))
     }
     places.staging = needs.map { "\($0.directory)/\(Self.staged)" }
-    try checkRoom(needs, staging: places.staging)
+    try cluster.remove(places.staging)
+    try checkRoom(needs, for: "a rebuild", or: ", or delete this replica's old data")
     return places
   }
 
-  /// Root acts only below a directory of its own, because PostgreSQL's user could swap the new directory for a link.
-  private func makeDataDirectory() {
-    guard cluster.account.acting({ mkdir(cluster.data, 0o700) }) != 0, Files.isRoots(Files.parent(of: cluster.data))
-    else { return }
-    if mkdir(cluster.data, 0o700) == 0 { lchown(cluster.data, cluster.account.id, cluster.account.group) }
-  }
-
   /// 0 where the leader does not tell.
-  private func size(of tablespace: String, _ leader: Connection) -> UInt64 {
+  func size(of tablespace: String, _ leader: Connection) -> UInt64 {
     let name = tablespace.unicodeScalars.map { $0 == "'" ? "''" : String($0) }.joined()
     return (try? leader.row("select pg_tablespace_size('\(name)')")).flatMap { UInt64($0[0]) } ?? 0
   }
@@ -100,7 +87,7 @@ struct DataCopy {
     Files.entries(of: location).filter { $0.hasPrefix("PG_\(cluster.terms.version)_") }.map { "\(location)/\($0)" }
   }
 
-  private func tablespaceLinks(in directory: String) -> [(link: String, target: String)] {
+  func tablespaceLinks(in directory: String) -> [(link: String, target: String)] {
     Files.entries(of: "\(directory)/pg_tblspc").compactMap { name in
       Files.linkTarget(of: "\(directory)/pg_tblspc/\(name)").map { ("\(directory)/pg_tblspc/\(name)", $0) }
     }
@@ -124,15 +111,14 @@ struct DataCopy {
     }
   }
 
-  private func checkRoom(_ needs: [(directory: String, bytes: UInt64)], staging: [String]) throws(HookEnd) {
-    for (directory, _) in needs {
-      guard Files.exists(directory) else { throw .notHere("\(directory) cannot be created: is its disk mounted?") }
-      if cluster.account.acting({ faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) }) != 0 {
-        throw .notHere(
-          "the user postgres cannot write to \(directory): check its owner, and ReadWritePaths of afloat.service")
-      }
+  func checkRoom(_ needs: [(directory: String, bytes: UInt64)], for work: String, or remedy: String = "")
+    throws(HookEnd)
+  {
+    for (directory, _) in needs where access(directory, W_OK) != 0 {
+      throw .notHere(
+        "the user postgres cannot write to \(directory): if its disk is mounted, run install -d -o postgres -m 700 \(directory)"
+      )
     }
-    try cluster.remove(staging)
     func device(_ directory: String) -> dev_t? { Files.status(of: "\(directory)/.")?.st_dev }
     for (directory, _) in needs {
       let needed = needs.filter { device($0.directory) == device(directory) }.reduce(ServerProcess.leastRoom) {
@@ -140,8 +126,7 @@ struct DataCopy {
       }
       guard let free = Files.freeBytes(in: directory), free < needed else { continue }
       throw .notHere(
-        "a rebuild needs \(needed >> 20) MiB in \(directory), but only \(free >> 20) MiB are free: free up space, "
-          + "or delete this replica's old data"
+        "\(work) needs \(needed >> 20) MiB in \(directory), but only \(free >> 20) MiB are free: free up space\(remedy)"
       )
     }
   }
@@ -159,15 +144,12 @@ struct DataCopy {
   // MARK: The swap
 
   func beginSwap(from leader: NodeName) throws(HookEnd) {
-    // The leader's file would replace this node's own settings.
-    if ControlFile(in: cluster.data)?.identity == ControlFile(in: newData)?.identity, !isTorn,
-      let own = cluster.read(cluster.settingsFiles.automaticFile)
-    {
-      try cluster.write("\(newData)/postgresql.auto.conf", own, mode: 0o600, isTheirs: true)
+    let isSame: Bool = ControlFile(in: cluster.data)?.identity == ControlFile(in: newData)?.identity
+    do throws(HookEnd) { try setAside(tlsFiles + (isSame ? ["postgresql.auto.conf"] : [])) } catch {
+      cluster.session.notify("the leader's settings and TLS files may replace the local ones: \(error.reason)")
     }
-    try restore(ownTLSFiles, in: newData)
     setLogsAside()
-    try cluster.write(swapMark, "\(leader)\n", mode: 0o600, isTheirs: true)
+    try cluster.write(swapMark, "\(leader)\n")
   }
 
   /// Goes on where a replacement of the data was cut short; the server must be stopped. Each step can be repeated: what has moved is not
@@ -182,23 +164,25 @@ struct DataCopy {
         )
       }
       try removeOldData()
-      try cluster.write(movingMark, "", mode: 0o600, isTheirs: true)
+      try cluster.write(movingMark, "")
     }
     for (link, target) in tablespaceLinks(in: newData) {
       guard let location = Self.parent(ofStaged: target) else { continue }
       try moveUp(into: location)
       // The link beside pg_tblspc is never taken for a tablespace.
       let next = "\(newData)/afloat.link"
-      _ = cluster.account.acting { (unlink(next), symlink(location, next)) }
-      try move(next, to: link)
+      _ = (unlink(next), symlink(location, next))
+      try Files.move(next, to: link)
     }
     if let disk = Files.linkTarget(of: "\(newData)/pg_wal").flatMap(Self.parent) {
       try moveUp(into: disk)
       try cluster.remove(["\(newData)/pg_wal"])
     }
     try moveUp(into: cluster.data, except: attachments)
-    try cluster.remove([swapMark, tornMark])
-    try cluster.slots.forgetLeadersSlots()
+    try cluster.stateFile.update {
+      ($0.phase, $0.rewoundFrom, $0.leadersSlots, $0.hadLoneCommits) = (.intact, nil, [], false)
+    }
+    try cluster.remove([swapMark])
     try cluster.remove([movingMark])
   }
 
@@ -236,7 +220,7 @@ struct DataCopy {
     let staging = "\(directory)/\(Self.staged)"
     guard Files.exists(staging) else { return }
     for name in try content(of: staging) where !kept.contains(name) {
-      try move("\(staging)/\(name)", to: "\(directory)/\(name)")
+      try Files.move("\(staging)/\(name)", to: "\(directory)/\(name)")
     }
     try? Files.synchronizeDirectory(of: staging)
     try cluster.remove([staging])

@@ -101,3 +101,26 @@ struct LocalReplica: Sendable {
     return wasLost && !isLossAccepted ? .ahead : .diverged
   }
 }
+
+extension DebianCluster {
+  func localReplica(_ report: CopyReport) -> LocalReplica? {
+    report.history.map { LocalReplica($0, wal, isDelayed: report.isDelayed, lossAccepted: terms.lossAccepted) }
+  }
+
+  /// True until an operator accepts the loss, or another node leads.
+  func isAhead(of leader: Peer) -> Bool {
+    guard state.aheadOf == leader.name.text, let term = state.aheadTerm.flatMap({ Term($0) }) else { return false }
+    return terms.lossAccepted.map { $0 <= term } ?? true
+  }
+
+  /// Returns the relation that counts.
+  func remember(_ relation: LocalReplica.Relation, of replica: LocalReplica, to leader: Peer) -> LocalReplica.Relation {
+    if relation == .ahead, let term = replica.history.stretches.compactMap(\.term).last {
+      try? stateFile.update { ($0.aheadOf, $0.aheadTerm) = (leader.name.text, term.description) }
+    }
+    if relation == .canFollow, replica.history.applied == session.unreplayableAt { return .tooOld }
+    return relation != .canFollow && isAhead(of: leader) ? .ahead : relation
+  }
+
+  func forgetBeingAhead() { try? stateFile.update { ($0.aheadOf, $0.aheadTerm) = (nil, nil) } }
+}

@@ -7,8 +7,8 @@ final class OpenSegment {
   let segment: Segment
   private let file: Int32
 
-  init?(_ segment: Segment, in wal: WALDirectory, as account: Account) {
-    let file = account.acting { open("\(wal.path)/\(segment.name)", O_RDONLY | O_CLOEXEC) }
+  init?(_ segment: Segment, in wal: WALDirectory) {
+    let file = open("\(wal.path)/\(segment.name)", O_RDONLY | O_CLOEXEC)
     guard file >= 0 else { return nil }
     (self.segment, self.file) = (segment, file)
   }

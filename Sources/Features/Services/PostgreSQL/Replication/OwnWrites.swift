@@ -1,4 +1,4 @@
-// Whether users wrote to the data here outside the service's terms, and the leader lacks those writes. The WAL tells.
+// Whether the server here committed anything outside the service's terms that the leader lacks. The WAL tells.
 
 internal import Kernel
 internal import Primitives
@@ -30,10 +30,10 @@ struct OwnWrites {
     for gap in coverage.gaps.reversed() {
       // The removed WAL before such a gap may have had writes.
       let beginning = !isWhole && gap.lowerBound == oldest ? oldest + WALDirectory.pageSize / 2 : nil
-      guard let write = try records.lastUserWrite(in: gap) ?? beginning else { continue }
+      guard let write = try records.lastCommit(in: gap) ?? beginning else { continue }
       if let isShared = try isShared(before: min(write + Self.headerSize, history.applied)) { return !isShared }
       // The leader has removed that WAL, so the marks decide. They say nothing about a primary's time after its last term.
-      return write >= shared || (cluster.dataCopy.keepsWALForRewind && coverage.signsOfTerms.allSatisfy { $0 < write })
+      return write >= shared || (cluster.state.keepsWALForRewind && coverage.signsOfTerms.allSatisfy { $0 < write })
     }
     return false
   }
@@ -46,8 +46,7 @@ struct OwnWrites {
     let size = cluster.wal.segmentSize
     let first = max(oldest, (start - min(start, WALDirectory.pageSize)) / size * size)
     (coverage.stops, coverage.heartbeats) = try records.stopsAndHeartbeats(in: first..<max(first, history.applied))
-    coverage.watchedRestart = cluster.supervision.watchedRestart
-    coverage.hadLoneCommits = cluster.supervision.hadLoneCommits
+    coverage.hadLoneCommits = cluster.state.hadLoneCommits
     // A long run by hand has recycled the WAL of its own start.
     if !isWhole, coverage.signsOfTerms.allSatisfy({ $0 < start }) { coverage.stops.append(start) }
     return coverage

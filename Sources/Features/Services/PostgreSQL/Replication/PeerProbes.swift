@@ -8,9 +8,7 @@ internal import Synchronization
 
 /// The facts that a replica needs from its leader.
 struct LeaderFacts: Sendable {
-  var marks: Marks
-  /// See `ServerState.start`.
-  var start: String
+  var state: ServerState
   /// Nil if the replica was not compared.
   var relation: LocalReplica.Relation?
   /// The oldest segment that the leader has not archived.
@@ -24,7 +22,7 @@ struct LeaderFacts: Sendable {
   var physicalSlots: [PhysicalSlot]
 
   init(_ state: ServerState, _ remote: Connection, _ peer: Peer, _ replica: LocalReplica?) throws(HookEnd) {
-    (marks, start) = (state.marks, state.start)
+    self.state = state
     relation = try replica?.relation(to: peer, state, remote)
     let names = try remote.row(
       """

@@ -33,35 +33,27 @@ struct PhysicalSlot: Sendable {
 }
 
 extension ReplicationSlots {
-  /// The names that the leader had. A replica's other slots are its own.
-  private var physicalSlotsFile: String { "\(cluster.store)/physical-slots" }
-
   func remember(physicalSlots slots: [PhysicalSlot]) throws(HookEnd) {
-    guard !slots.isEmpty || Files.exists(physicalSlotsFile) else { return }
-    try cluster.makeDirectory(cluster.store)
-    try cluster.write(physicalSlotsFile, slots.map { "\($0.name)\n" }.joined(), mode: 0o600)
+    try cluster.stateFile.update { $0.physicalSlots = slots.map(\.name) }
   }
 
   // MARK: The slot of an adopted standby
 
-  private var formerSlotFile: String { "\(cluster.store)/former-slot" }
-
   /// Before Afloat's first change to a standby.
   func noteFormerSlot() throws(HookEnd) {
-    guard cluster.runsAsFollower, let name = cluster.settings["primary_slot_name"], SlotFile.isName(name),
+    guard Files.exists(cluster.standbySignal), let name = cluster.settings["primary_slot_name"], SlotFile.isName(name),
       !name.hasPrefix("afloat_")
     else { return }
-    try cluster.makeDirectory(cluster.store)
-    try cluster.write(formerSlotFile, "\(name)\n", mode: 0o600)
+    try cluster.stateFile.update { $0.formerSlot = name }
   }
 
   /// It would keep WAL and dead rows for ever. A cascading standby had it on another replica.
   func dropFormerSlot(_ connection: Connection) throws(HookEnd) {
-    guard let name = cluster.lines(of: formerSlotFile).first, SlotFile.isName(name),
+    guard let name = cluster.state.formerSlot, SlotFile.isName(name),
       try connection.holds(
         "exists(select from pg_stat_wal_receiver where slot_name ~ '^afloat_' and status = 'streaming')")
     else { return }
-    cluster.discard(formerSlotFile)
+    try cluster.stateFile.update { $0.formerSlot = nil }
     for member in cluster.terms.members.keys where member != cluster.terms.node {
       guard let remote = try? cluster.connect(to: cluster.peer(member.text)), drop(slot: name, remote) else { continue }
       cluster.session.notify(
@@ -72,7 +64,7 @@ extension ReplicationSlots {
   // MARK: The leader's slots
 
   func mirror(physicalSlots leaders: [PhysicalSlot], _ connection: Connection) throws(HookEnd) {
-    let known = cluster.lines(of: physicalSlotsFile)
+    let known = cluster.state.physicalSlots
     var here = try PhysicalSlot.all(on: connection)
     // A former leader's slot keeps its last feedback. A new slot begins at this position, and cannot move back.
     let redo =

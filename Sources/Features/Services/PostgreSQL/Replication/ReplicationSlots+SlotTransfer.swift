@@ -20,7 +20,7 @@ extension ReplicationSlots {
     for (name, state) in logicalSlotFiles.prefix(DatabaseDetails.maximumSlotCount) {
       var slot = TransferredSlot(name: name, state: state)
       if let (_, file) = snapshots.filter({ $0.0 >= state.restartPosition }).min(by: <) {
-        guard let bytes = cluster.read("\(snapshotDirectory)/\(file)") else { continue }
+        guard let bytes = try? Files.read("\(snapshotDirectory)/\(file)") else { continue }
         slot.snapshot = (file, bytes)
       }
       if words.reduce(slot.word.utf8.count, { $0 + $1.utf8.count }) <= Self.maximumTransferLength {
@@ -42,13 +42,13 @@ extension ReplicationSlots {
     let room = (cluster.settings["max_replication_slots"].flatMap { Int($0) } ?? 10) - used
     // The server would refuse to start with a wrong level, too many slots or an error in its files.
     guard try ServerState(connection).end > checkpoint, cluster.settings["wal_level"] == "logical", room > 0,
-      try cluster.process.configurationErrors(connection).isEmpty, (try? cluster.process.waitForPackage()) != nil
+      try cluster.process.configurationErrors(connection).isEmpty, (try? UnitRequest.package.send()) != nil
     else { return try noteLost(offered.map(\.name)) }
     try cluster.settingsFiles.setSource(nil)
     try cluster.process.stop(inOrder: true)
     let oldest = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize) ?? .max
     let kept = offered.filter { $0.state.restartPosition >= oldest }.prefix(room)
-    try cluster.write(leadersSlotsFile, kept.map { "\($0.name)\n" }.joined(), mode: 0o644)
+    try cluster.stateFile.update { $0.leadersSlots = kept.map(\.name) }
     for slot in kept { try install(slot) }
     try noteLost(offered.map(\.name).filter { name in !kept.contains { $0.name == name } })
     try cluster.process.startFollowing()
@@ -56,13 +56,13 @@ extension ReplicationSlots {
 
   private func install(_ slot: TransferredSlot) throws(HookEnd) {
     if let (name, bytes) = slot.snapshot {
-      try cluster.write("\(snapshotDirectory)/\(name)", bytes, mode: 0o600, isTheirs: true)
+      try Files.update("\(snapshotDirectory)/\(name)", with: bytes, mode: 0o600)
     }
     // PostgreSQL removes a directory with this suffix, so a crash leaves no half slot.
     let path = "\(cluster.data)/pg_replslot/\(slot.name)"
-    try cluster.makeDirectory("\(path).tmp")
-    try cluster.write("\(path).tmp/state", slot.state.bytes, mode: 0o600, isTheirs: true)
-    try cluster.dataCopy.move("\(path).tmp", to: path)
+    try Files.makeOwnDirectory("\(path).tmp")
+    try Files.update("\(path).tmp/state", with: slot.state.bytes, mode: 0o600)
+    try Files.move("\(path).tmp", to: path)
   }
 }
 

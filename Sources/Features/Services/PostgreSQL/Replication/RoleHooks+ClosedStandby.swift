@@ -52,10 +52,10 @@ extension RoleHooks {
   /// It follows nobody, and its replay sleeps at the end of the WAL.
   var staysClosed: Bool {
     guard isClosedStandby, receiver == nil, let replay = child(titled: ": startup"),
-      let fresh = try? DebianCluster(cluster.terms, cluster.session), fresh.settings["primary_conninfo"] ?? "" == ""
+      let fresh = try? cluster.reread, fresh.settings["primary_conninfo"] ?? "" == ""
     else { return false }
     func activity() -> [String] {
-      cluster.lines(of: "/proc/\(replay)/status").filter { $0.hasPrefix("State:") || $0.contains("ctxt_switches") }
+      Files.lines(of: "/proc/\(replay)/status").filter { $0.hasPrefix("State:") || $0.contains("ctxt_switches") }
     }
     let before = activity()
     guard before.first?.hasPrefix("State:\tS") ?? false else { return false }
@@ -105,16 +105,19 @@ extension RoleHooks {
   // MARK: Hooks
 
   func followWhileClosed(_ peer: Peer) throws(HookEnd) {
-    if cluster.settings["primary_conninfo"] == cluster.settingsFiles.source(peer), isReceiving { return }
-    if try cluster.settingsFiles.setSource(nil) { cluster.settingsFiles.reload() }
+    if cluster.settings["primary_conninfo"] == cluster.settingsFiles.source(peer).connection, isReceiving { return }
+    try cluster.settingsFiles.setSource(nil)
     if let receiver { kill(receiver, SIGTERM) }
     guard let position = closedPosition else { throw .tryAgain("PostgreSQL is still replaying its WAL") }
     let remote = try cluster.connect(to: peer)
     let other = try ServerState(remote)
     // With a source it would have no position, and a candidate needs that.
     guard other.isLeader else { throw .tryAgain("\(peer.name) is not the leader yet") }
+    guard let history: History = try cluster.checkHook.corrected(position.history) else {
+      throw .tryAgain(CheckHook.searchReason)
+    }
     let replica = LocalReplica(
-      position.history, cluster.wal, isDelayed: false, lossAccepted: cluster.terms.lossAccepted)
+      history, cluster.wal, isDelayed: false, lossAccepted: cluster.terms.lossAccepted)
     let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
     if relation == .foreign, cluster.checkHook.holdsUserData { throw Self.foreignData(peer.name) }
     if relation == .tooOld { try catchUpFromArchive(at: position.history.end, behind: peer) }
@@ -125,9 +128,8 @@ extension RoleHooks {
           + "run afloat service NAME reinit \(cluster.terms.node)"
       )
     }
-    try cluster.permitStream(from: peer, start: other.start)
+    try cluster.permitStream(from: peer, other)
     try cluster.settingsFiles.setSource(peer)
-    cluster.settingsFiles.reload()
   }
 
   /// Returns when the server admits sessions. It ends its recovery with that.
@@ -135,8 +137,8 @@ extension RoleHooks {
     guard let postmaster = cluster.postmaster, staysClosed else {
       throw .tryAgain("PostgreSQL is still replaying its WAL")
     }
-    try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: !cluster.settingsFiles.archiveHasNextTimeline)
-    try cluster.write("\(cluster.data)/promote", "", mode: 0o600, isTheirs: true)
+    try cluster.settingsFiles.enforce(limits: [:], hidesArchive: !cluster.settingsFiles.archiveHasNextTimeline)
+    try cluster.write("\(cluster.data)/promote", "")
     kill(postmaster, SIGUSR1)
     // A kept session would answer before the locks are gone.
     for _ in 0..<1_000 where cluster.runsAsFollower {

@@ -54,10 +54,10 @@ extension DebianCluster {
     try save(before)
   }
 
-  var savedMarks: SavedMarks? { SavedMarks(lines: lines(of: savedMarksFile)) }
+  var savedMarks: SavedMarks? { SavedMarks(lines: Files.lines(of: savedMarksFile)) }
 
   private func save(_ marks: SavedMarks) throws(HookEnd) {
-    try write(savedMarksFile, marks.text, mode: 0o600, isTheirs: true)
+    try write(savedMarksFile, marks.text)
   }
 
   /// The leader's file in a new copy is older than the copy's WAL. `marks` are the leader's, before the copy and after it.

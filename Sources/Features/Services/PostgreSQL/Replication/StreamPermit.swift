@@ -10,32 +10,21 @@ internal import Synchronization
 
 final class StreamPermit: Sendable {
   struct File: Sendable {
-    /// The agent's unit removes this directory at its end, also after a crash.
-    private static let directory = "/run/afloat-postgresql"
-
     let path: String
     private let passwords: String
-    private let account: Account
 
-    init(_ cluster: DebianCluster) {
-      path = "\(Self.directory)/\(cluster.terms.version)-\(cluster.terms.cluster).pass"
-      (passwords, account) = (cluster.passwordFile, cluster.account)
-    }
+    init(_ cluster: DebianCluster) { (path, passwords) = ("\(cluster.runDirectory)/stream.pass", cluster.passwordFile) }
 
     /// Admits a receiver to the server at this address. Slot synchronisation shares the file, and is always admitted.
     fileprivate func admit(_ address: String?) throws(SystemError) {
       // libpq looks up a receiver's password under the database "replication".
       let host = address?.split(separator: ":", omittingEmptySubsequences: false).joined(separator: "\\:")
       let scopes = ["*:*:postgres:"] + (host.map { ["\($0):*:replication:"] } ?? [])
-      let known = String(decoding: account.acting { try? Files.read(passwords) } ?? [], as: UTF8.self)
-      let logins = known.split(separator: "\n").map { $0.trimmingPrefix("*:*:*:") }
+      let known = Files.lines(of: passwords)
+      let logins = known.map { $0.trimmingPrefix("*:*:*:") }
       let bytes = Array(scopes.flatMap { scope in logins.map { "\(scope)\($0)\n" } }.joined().utf8)
       guard (try? Files.read(path)) != bytes else { return }
-      try Files.makeDirectories(Self.directory, mode: 0o755)
-      try Files.changeMode(Self.directory, to: 0o755)
-      try Files.replace(path + ".next", with: bytes, mode: 0o600)
-      chown(path + ".next", account.id, account.group)
-      try Files.rename(path + ".next", to: path)
+      try Files.replace(path, with: bytes, mode: 0o600)
     }
 
     /// A full /run has no room for a new file.
@@ -100,7 +89,7 @@ final class StreamPermit: Sendable {
         """
         select \(ServerState.startQuestion), case when not pg_is_in_recovery() then pg_current_wal_flush_lsn() end,
           (select max(flush_lsn) from pg_stat_get_wal_senders() join pg_stat_get_activity(null) using (pid)
-            where application_name = '\(node)')
+            where application_name in ('\(node)', '\(ReplicaNames.generated(node))'))
         """)
       goal = goal ?? UInt64(lsn: row[1])
       guard row[0] == start else { return }
@@ -112,17 +101,19 @@ final class StreamPermit: Sendable {
 
 extension DebianCluster {
   /// Lets the receiver connect to the process whose history was compared. The caller has just seen that process running.
-  func permitStream(from peer: Peer, start: String, within limit: TimeSpan = StreamPermit.usualLimit) throws(HookEnd) {
-    try session.permit.grant(StreamPermit.File(self), of: terms.node, at: peer, start: start, within: limit)
+  func permitStream(from peer: Peer, _ state: ServerState, within limit: TimeSpan = StreamPermit.usualLimit)
+    throws(HookEnd)
+  {
+    session.knowsNames[peer.name] = state.knowsNames
+    try session.permit.grant(StreamPermit.File(self), of: terms.node, at: peer, start: state.start, within: limit)
   }
 
   /// As `permitStream`, after an earlier comparison. Throws if the server has restarted since.
   func permitStream(from peer: Peer, comparedAt start: String, within limit: TimeSpan = StreamPermit.usualLimit)
     throws(HookEnd)
   {
-    guard try ServerState(connect(to: peer)).start == start else {
-      throw .tryAgain("PostgreSQL on \(peer.name) has restarted")
-    }
-    try permitStream(from: peer, start: start, within: limit)
+    let state: ServerState = try ServerState(connect(to: peer))
+    guard state.start == start else { throw .tryAgain("PostgreSQL on \(peer.name) has restarted") }
+    try permitStream(from: peer, state, within: limit)
   }
 }

@@ -14,8 +14,7 @@ struct TermCoverage {
   var stops: [UInt64] = []
   /// Messages of a leader's checks: at least the first one, and the first after each stop.
   var heartbeats: [UInt64] = []
-  /// See `Supervision`.
-  var watchedRestart: ClosedRange<UInt64>?
+  /// See `StoredState`.
   var hadLoneCommits = false
 
   /// In ascending order of their ends.
@@ -27,7 +26,7 @@ struct TermCoverage {
       history.stretches[$0].start..<max(history.stretches[$0].start, history.end(of: $0))
     }
     let bounds = stops + signsOfTerms
-    let restarted = stops.filter { !(watchedRestart?.contains($0) ?? false) }.map { stop in
+    let restarted = stops.map { stop in
       stop..<(bounds.filter { $0 > stop }.min() ?? .max)
     }
     return (unmarked + restarted).map { $0.clamped(to: examined) }.filter { !$0.isEmpty }

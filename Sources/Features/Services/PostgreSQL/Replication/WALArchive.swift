@@ -30,10 +30,8 @@ struct WALArchive {
 
   var owedSegments: [String] { archiveCommand == nil ? [] : files(marked: ".owed") }
 
-  private func mark(_ name: String, as suffix: String = ".owed") -> Bool {
-    let file = cluster.account.acting {
-      open("\(statusDirectory)/\(name)\(suffix)", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-    }
+  func mark(_ name: String, as suffix: String = ".owed") -> Bool {
+    let file = open("\(statusDirectory)/\(name)\(suffix)", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
     return file >= 0 && close(file) == 0
   }
 
@@ -42,7 +40,7 @@ struct WALArchive {
   func takeOverArchiveBacklog() {
     guard archiveCommand != nil else { return }
     for name in files(marked: ".ready") {
-      try? cluster.dataCopy.move("\(statusDirectory)/\(name).ready", to: "\(statusDirectory)/\(name).owed")
+      try? Files.move("\(statusDirectory)/\(name).ready", to: "\(statusDirectory)/\(name).owed")
     }
   }
 
@@ -67,7 +65,7 @@ struct WALArchive {
     // PostgreSQL archives a timeline's history file before its segments.
     let timelines = zip(history.ancestors.dropFirst(), history.switches).filter { $1 >= first.start(size: size) }
     let names = owed.map(\.name) + timelines.map { WALDirectory.historyFile(of: $0.0) }
-    for name in files(marked: ".inherited") { cluster.discard("\(statusDirectory)/\(name).inherited") }
+    for name in files(marked: ".inherited") { unlink("\(statusDirectory)/\(name).inherited") }
     // The previous leader reads this mark, when it finds that the archive refuses its own copy of a file.
     if let oldest = cluster.wal.segments.first { _ = mark(oldest.name, as: ".inherited") }
     guard names.allSatisfy({ mark($0) }) else { throw .tryAgain("\(statusDirectory) cannot be written") }
@@ -84,17 +82,17 @@ struct WALArchive {
     cluster.session.archiver.stop()
     takeOverArchiveBacklog()
     for name in owedSegments where Files.exists("\(cluster.wal.path)/\(name)") {
-      try cluster.makeDirectory(spool)
+      try Files.makeOwnDirectory(spool)
       try cluster.dataCopy.keepCopy(of: "\(cluster.wal.path)/\(name)", as: "\(spool)/\(name)")
       _ = mark(name, as: ".done")
-      cluster.discard("\(statusDirectory)/\(name).owed")
+      unlink("\(statusDirectory)/\(name).owed")
     }
   }
 
   /// `pg_rewind` brings the leader's marks along, and those files are the leader's to archive.
   func forgetArchiveBacklog() {
     for suffix in [".ready", ".owed", ".inherited"] {
-      for name in files(marked: suffix) { cluster.discard("\(statusDirectory)/\(name)\(suffix)") }
+      for name in files(marked: suffix) { unlink("\(statusDirectory)/\(name)\(suffix)") }
     }
   }
 
@@ -149,7 +147,7 @@ struct WALArchive {
           jobs.append(.init(name: name, path: path, markers: markers, mayBeDuplicate: mayBeDuplicate(name)))
         } else {
           if isNeeded { cluster.session.notify("the WAL file \(name) was removed before this node could archive it") }
-          markers.forEach(cluster.discard)
+          for marker in markers { unlink(marker) }
         }
       }
     }
@@ -162,8 +160,7 @@ struct WALArchive {
     }
     let shell = ArchiveShell(data: cluster.data, postmaster: postmaster)
     cluster.session.archiver.start(
-      jobs, .init(archive: command, restore: cluster.settingsFiles.restoreCommand, known: known?.name, shell: shell),
-      as: cluster.account)
+      jobs, .init(archive: command, restore: cluster.settingsFiles.restoreCommand, known: known?.name, shell: shell))
   }
 
   private var spooledFiles: [String] { Files.entries(of: spool).filter { !$0.hasSuffix(".new") }.sorted() }

@@ -26,30 +26,26 @@ struct WALRecords {
   }
 
   /// See `TermCoverage`.
-  func stopsAndHeartbeats(in range: Range<UInt64>) throws(HookEnd) -> ([UInt64], [UInt64]) {
+  func stopsAndHeartbeats(in range: Range<UInt64>, mayBeEmpty: Bool = false) throws(HookEnd) -> ([UInt64], [UInt64]) {
     let filter = """
       /desc: CHECKPOINT_SHUTDOWN/ { print; seen = 0 }
       !seen && /desc: MESSAGE transactional, prefix "afloat"/ { print; seen = 1 }
       """
-    let found = try records(in: range, managers: ["XLOG", "LogicalMessage"], filter: filter)
+    let found = try records(in: range, managers: ["XLOG", "LogicalMessage"], filter: filter, mayBeEmpty: mayBeEmpty)
     return (
       found.filter { $0.manager == "XLOG" }.map(\.position), found.filter { $0.manager != "XLOG" }.map(\.position)
     )
   }
 
-  /// The last change of a row or a sequence, or the last decision on a prepared transaction.
-  /// Autovacuum writes rows only into the two catalogs of statistics and their TOAST tables.
-  func lastUserWrite(in range: Range<UInt64>) throws(HookEnd) -> UInt64? {
-    let filter = #"""
-      /desc: (INSERT|MULTI_INSERT|UPDATE|HOT_UPDATE|DELETE)/ && !/rel [0-9]+\/[0-9]+\/(2619|2840|3429|3430) / { last = $0 }
-      /desc: (COMMIT_PREPARED|ABORT_PREPARED|LOG rel)/ { last = $0 }
-      END { print last }
-      """#
-    return try records(in: range, managers: ["Heap", "Heap2", "Transaction", "Sequence"], filter: filter).last?.position
+  /// The last transaction that was committed or prepared, or the last decision on a prepared one.
+  func lastCommit(in range: Range<UInt64>) throws(HookEnd) -> UInt64? {
+    let filter: String = "/desc: (COMMIT|PREPARE|ABORT_PREPARED)/ { last = $0 } END { print last }"
+    return try records(in: range, managers: ["Transaction"], filter: filter).last?.position
   }
 
   /// - Parameter filter: a program for awk, because the lines of all records would be too many.
-  private func records(in range: Range<UInt64>, managers: [String], filter: String) throws(HookEnd)
+  private func records(in range: Range<UInt64>, managers: [String], filter: String, mayBeEmpty: Bool = false)
+    throws(HookEnd)
     -> [(manager: Substring, position: UInt64)]
   {
     let (size, history) = (wal.segmentSize, wal.history)
@@ -63,7 +59,7 @@ struct WALRecords {
         ["\(programs)/pg_waldump", "--path=\(wal.path)", "--timeline=\(timeline)"]
         + ["--start=\(part.lowerBound.lsn)", "--end=\(part.upperBound.lsn)"] + managers.map { "--rmgr=\($0)" }
       let isLast = part.upperBound == range.upperBound
-      for line in try output(of: dump, through: filter, mayFindNothing: !isLast).split(separator: "\n") {
+      for line in try output(of: dump, through: filter, mayFindNothing: mayBeEmpty || !isLast).split(separator: "\n") {
         let words = line.split { $0 == " " || $0 == "," }
         guard words.first == "rmgr:", let lsn = words.drop(while: { $0 != "lsn:" }).dropFirst().first,
           let position = UInt64(lsn: lsn)
@@ -77,9 +73,8 @@ struct WALRecords {
   /// - Parameter mayFindNothing: `pg_waldump` also exits with 1 if no whole record lies in the range.
   private func output(of command: [String], through filter: String, mayFindNothing: Bool) throws(HookEnd) -> String {
     let script = #""$@" | awk "$0"; exit $(( PIPESTATUS[0] > \#(mayFindNothing ? 1 : 0) || PIPESTATUS[1] ))"#
-    let arguments = ["-u", "postgres", "--", "env", "LC_ALL=C", "bash", "-c", script, filter] + command
     let result = try? Program.run(
-      "/usr/sbin/runuser", arguments: arguments, limit: Self.outputLimit, timeout: Self.timeout)
+      "/bin/bash", arguments: ["-c", script, filter] + command, limit: Self.outputLimit, timeout: Self.timeout)
     guard let result, result.ending == .exited(0) else {
       let lines = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n")
       let said = lines.last { $0.hasPrefix("pg_waldump:") }

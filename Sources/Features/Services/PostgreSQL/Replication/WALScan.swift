@@ -11,7 +11,8 @@ struct WALScan {
   let recent: UInt64
   /// No scan reads beyond it.
   var limit: UInt64
-  private let command: [String]
+  private let program: String
+  private let path: String
 
   init?(_ wal: WALDirectory, programs: String) {
     let (timeline, size) = (wal.history.timeline, wal.segmentSize)
@@ -21,10 +22,7 @@ struct WALScan {
     let lastTwo = written.suffix(2).map { $0.start(size: size) }
     guard let first = lastTwo.first, let last = lastTwo.last else { return nil }
     (self.timeline, recent, limit) = (timeline, first, last + size)
-    command = [
-      "-u", "postgres", "--", "env", "LC_ALL=C", "\(programs)/pg_waldump", "--path=\(wal.path)",
-      "--timeline=\(timeline)",
-    ]
+    (program, path) = ("\(programs)/pg_waldump", wal.path)
   }
 
   /// The end of the last complete record. Nil if the WAL at `start` is gone.
@@ -39,10 +37,11 @@ struct WALScan {
   }
 
   private func output(from start: UInt64, _ options: [String]) -> String? {
-    let arguments = command + ["--start=\(start.lsn)", "--end=\(limit.lsn)"] + options
+    let arguments =
+      ["--path=\(path)", "--timeline=\(timeline)", "--start=\(start.lsn)", "--end=\(limit.lsn)"] + options
     // The program takes the end of the WAL for an error.
     guard
-      let result = try? Program.run("/usr/sbin/runuser", arguments: arguments, limit: 1 << 16, timeout: Self.timeout),
+      let result = try? Program.run(program, arguments: arguments, limit: 1 << 16, timeout: Self.timeout),
       result.ending == .exited(0) || result.ending == .exited(1)
     else { return nil }
     return String(decoding: result.output, as: UTF8.self)

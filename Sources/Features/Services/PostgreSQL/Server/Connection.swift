@@ -30,13 +30,12 @@ final class Connection {
     ]
   }
 
-  /// `settings`: libpq's keywords. A local server admits `postgres` by the user of the connecting thread.
-  init(_ settings: [(String, String)], as user: Account? = nil) throws(HookEnd) {
-    let all = settings + [("application_name", "afloat"), ("connect_timeout", "2")]
+  /// `settings`: libpq's keywords.
+  init(_ settings: [(String, String)]) throws(HookEnd) {
+    let all = [("application_name", "afloat"), ("connect_timeout", "2")] + settings
     let text = all.map { "\($0.0)='\($0.1.escaping(with: "\\"))'" }.joined(separator: " ")
     if let fault = afloat_pq_load() { throw .notHere("libpq cannot be loaded: \(String(cString: fault))") }
-    let opened = user.map { $0.acting { afloat_pq_connect(text) } } ?? afloat_pq_connect(text)
-    guard let raw = opened else { throw .tryAgain("cannot connect to PostgreSQL: out of memory") }
+    guard let raw = afloat_pq_connect(text) else { throw .tryAgain("cannot connect to PostgreSQL: out of memory") }
     guard afloat_pq_is_connected(raw) == 1 else {
       // libpq tries with TLS and without, and reports both attempts.
       let message = Self.lines(afloat_pq_error(raw)).first ?? "no response"
@@ -96,27 +95,6 @@ final class Connection {
 
   private static func lines(_ text: UnsafePointer<CChar>?) -> [String] {
     (text.map { String(cString: $0) } ?? "").split(separator: "\n").map(String.init)
-  }
-}
-
-/// A user of the system.
-struct Account: Sendable {
-  var id: uid_t
-  var group: gid_t
-
-  init(_ name: String) throws(HookEnd) {
-    guard let entry = getpwnam(name) else {
-      throw .notHere("the system user \(name) does not exist: install the postgresql package")
-    }
-    id = entry.pointee.pw_uid
-    group = entry.pointee.pw_gid
-  }
-
-  /// Does the work as this user, on the calling thread. Links that the user controls then lead nowhere that only root may write.
-  func acting<Value, Failure>(_ work: () throws(Failure) -> Value) throws(Failure) -> Value {
-    afloat_act_as(id)
-    defer { afloat_act_as(0) }
-    return try work()
   }
 }
 

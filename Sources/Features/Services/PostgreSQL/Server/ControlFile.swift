@@ -17,7 +17,7 @@ struct ControlFile {
     guard let bytes = try? Files.read("\(data)/global/pg_control"), bytes.count >= 40 else { return nil }
     identity = String(Int64(bitPattern: bytes.number(at: 0, count: 8)))
     isShutDownPrimary = bytes.number(at: 16, count: 4) == 1
-    isOfPrimary = [1, 6].contains(bytes.number(at: 16, count: 4))
+    isOfPrimary = [1, 3, 6].contains(bytes.number(at: 16, count: 4))
     changedAt = Int64(clamping: bytes.number(at: 24, count: 8))
     checkpoint = bytes.number(at: 32, count: 8)
   }

@@ -33,12 +33,10 @@ struct RoleAccess {
 
   let cluster: DebianCluster
 
-  /// This file gets the `passwordKey` once all older sessions have ended, so a restart during a rotation spares none.
-  private var keyFile: String { "\(cluster.configuration)/afloat.rotated" }
   private var passwordKey: String { String(describing: RolePassword.keyID(of: cluster.terms.secret) ?? 0) }
-  private var rules: AccessRules { AccessRules(cluster.read(cluster.settingsFiles.accessFile) ?? []) }
+  private var rules: AccessRules { AccessRules((try? Files.read(cluster.settingsFiles.accessFile)) ?? []) }
   private var members: Set<IPAddress> { Set(cluster.terms.members.values.compactMap { IPAddress($0) }) }
-  private var memberSlots: [String] { cluster.terms.members.keys.map { ReplicationSlots.slot(of: $0.text) } }
+  private var memberSlots: [String] { cluster.terms.members.keys.map(cluster.names.slot) }
 
   /// Whether the data has the password of the record. A replica gets it by replay.
   func hasPassword(_ connection: Connection) throws(HookEnd) -> Bool {
@@ -50,7 +48,7 @@ struct RoleAccess {
     if isSame, let last = session.access.compared, !last.isSame || last.password != password {
       session.access.hasNewPassword = true
     }
-    if isSame, let settled = cluster.lines(of: keyFile).first, settled != passwordKey {
+    if isSame, let settled = cluster.state.passwordKey, settled != passwordKey {
       (session.access.hasNewPassword, session.access.hasRotated) = (true, true)
     }
     session.access.compared = (password, verifier, isSame)
@@ -77,7 +75,7 @@ struct RoleAccess {
     }
     guard !hasSpared else { return }
     (session.access.hasNewPassword, session.access.hasRotated) = (false, false)
-    if session.provenSecret == cluster.terms.secret { _ = try? cluster.write(keyFile, passwordKey + "\n", mode: 0o644) }
+    if session.provenSecret == cluster.terms.secret { try? cluster.stateFile.update { $0.passwordKey = passwordKey } }
   }
 
   /// A member may connect from another address than its own, so its slot identifies it too.
@@ -97,7 +95,7 @@ struct RoleAccess {
       guard let pid = row[0], let address = row[1].flatMap({ IPAddress($0) }), !trusted.contains(address),
         !memberSlots.contains(row[2] ?? "")
       else { return nil }
-      let hasSlot: Bool = row[2]?.hasPrefix(ReplicationSlots.slot(of: "")) ?? false
+      let hasSlot: Bool = row[2]?.hasPrefix(ReplicaNames.prefix) ?? false
       return Stranger(pid: pid, address: address, hasSlot: hasSlot, isSynchronous: row[3] == "t")
     }
     if others.isEmpty || cluster.session.access.hasNewPassword { return others }
@@ -123,7 +121,7 @@ struct RoleAccess {
     }
     details.access?.hasPassword = try hasPassword(connection)
     let hasFormerSlot: Bool = details.slots.contains {
-      !$0.isLogical && $0.name.hasPrefix(ReplicationSlots.slot(of: "")) && !memberSlots.contains($0.name)
+      !$0.isLogical && $0.name.hasPrefix(ReplicaNames.prefix) && !memberSlots.contains($0.name)
     }
     // PostgreSQL does not load a file with an error.
     if Set(rules.members) == members, !hasFormerSlot, try strangers(connection).isEmpty,

@@ -91,12 +91,13 @@ extension ServerProcess {
     if let kept = cluster.session.historyFile, kept.postmaster == postmaster {
       let name = WALDirectory.historyFile(of: kept.timeline)
       if !Files.exists("\(cluster.wal.path)/\(name)") {
-        try cluster.write("\(cluster.wal.path)/\(name)", kept.bytes, mode: 0o600, isTheirs: true)
+        try Files.update("\(cluster.wal.path)/\(name)", with: kept.bytes, mode: 0o600)
         cluster.session.notify("restored the removed file pg_wal/\(name)")
       }
     }
     let timeline = cluster.wal.history.timeline
-    cluster.session.historyFile = cluster.read("\(cluster.wal.path)/\(WALDirectory.historyFile(of: timeline))").map {
+    cluster.session.historyFile = (try? Files.read("\(cluster.wal.path)/\(WALDirectory.historyFile(of: timeline))")).map
+    {
       (postmaster, timeline, $0)
     }
   }

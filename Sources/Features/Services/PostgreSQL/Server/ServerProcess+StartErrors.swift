@@ -72,14 +72,9 @@ extension ServerProcess {
   private var logDirectoryErrors: [String] {
     guard ServerSettings.isSame(cluster.settings["logging_collector"] ?? "off", "on"),
       let path = cluster.settings["log_directory"],
-      path.hasPrefix("/"), !Files.exists(path), Files.status(of: Files.parent(of: path)).map(isWritable) != true
+      path.hasPrefix("/"), !Files.exists(path), access(Files.parent(of: path), W_OK) != 0
     else { return [] }
     return ["log_directory \(path) is missing"]
-  }
-
-  private func isWritable(_ status: stat) -> Bool {
-    status.st_mode
-      & (status.st_uid == cluster.account.id ? 0o200 : status.st_gid == cluster.account.group ? 0o020 : 0o002) != 0
   }
 
   /// A database whose locale this machine lacks admits no session.
@@ -98,14 +93,13 @@ extension ServerProcess {
 
   /// A server keeps the port of its start, also after the file has been corrected.
   var outdatedPort: String? {
-    let running = cluster.lines(of: "\(cluster.data)/postmaster.pid").dropFirst(3).first ?? cluster.port
+    let running = Files.lines(of: "\(cluster.data)/postmaster.pid").dropFirst(3).first ?? cluster.port
     return cluster.terms.ports.contains(cluster.port) && !cluster.terms.ports.contains(running) ? running : nil
   }
 
   /// Debian's start opens the log as PostgreSQL's user.
   private var logErrors: [String] {
-    guard let status = Files.status(of: logFile), status.st_mode & S_IFMT == S_IFREG else { return [] }
-    return isWritable(status) ? [] : ["the user postgres cannot write \(logFile)"]
+    Files.exists(logFile) && access(logFile, W_OK) != 0 ? ["the user postgres cannot write \(logFile)"] : []
   }
 
   private var slotErrors: [String] {
@@ -124,24 +118,17 @@ extension ServerProcess {
     return files.compactMap { name, usual in
       let named = cluster.settings[name] ?? usual
       guard !named.isEmpty else { return nil }
-      guard let path = try? Files.resolved(named.hasPrefix("/") ? named : "\(cluster.data)/\(named)"),
+      let place: String = named.hasPrefix("/") ? named : "\(cluster.data)/\(named)"
+      if access(place, R_OK) != 0, errno == EACCES { return "the user postgres cannot read \(name) \(named)" }
+      guard let path = try? Files.resolved(place),
         let status = Files.status(of: path), status.st_size > 0
       else { return "\(name) \(named) is missing or empty" }
-      let isOwn = status.st_uid == cluster.account.id
+      let isOwn = status.st_uid == geteuid()
       if name == "ssl_key_file", !isOwn && status.st_uid != 0 || status.st_mode & (isOwn ? 0o077 : 0o037) != 0 {
         return "\(name) \(named) needs the owner postgres and mode 0600, or the owner root and mode 0640"
       }
-      return isReadable(path, status) ? nil : "the user postgres cannot read \(name) \(named)"
+      return nil
     }
-  }
-
-  /// Debian's key is readable through a further group of the user, so a process with those groups has to try it.
-  private func isReadable(_ path: String, _ status: stat) -> Bool {
-    let version = "\(status.st_ino) \(status.st_ctim.tv_sec) \(status.st_ctim.tv_nsec)"
-    if cluster.session.readableFiles[path] == version { return true }
-    guard (try? cluster.runOnFiles("test", ["-r", path])) != nil else { return false }
-    cluster.session.readableFiles[path] = version
-    return true
   }
 
   /// Only a start allocates the shared memory.
@@ -150,7 +137,7 @@ extension ServerProcess {
       return []
     }
     var memory: [Substring: UInt64] = [:]
-    for words in cluster.lines(of: "/proc/meminfo").map({ $0.split(separator: " ") }) where words.count >= 2 {
+    for words in Files.lines(of: "/proc/meminfo").map({ $0.split(separator: " ") }) where words.count >= 2 {
       memory[words[0].dropLast()] = UInt64(words[1])
     }
     let isHuge =

@@ -9,22 +9,19 @@ struct ServerProcess {
 
   /// Always as a follower: only `promote` makes a leader. Returns when it answers.
   func startFollowing() throws(HookEnd) {
-    try waitForPackage()
+    try UnitRequest.package.send()
     try killLeftovers()
     // The next hook prepares the directory in which the server will start.
     if let error = directoryErrors.first { throw .tryAgain(error) }
     try cluster.dataCopy.finishSwap()
     try cluster.forgetLaterTimelines()
-    if cluster.isNewBackup { cluster.supervision.forgetRunAsPrimary() }
-    if !Files.exists("\(cluster.data)/standby.signal") {
-      try cluster.slots.noteLeadersSlots()
-      try cluster.dataCopy.keepWALForRewind(true)
-    }
-    try cluster.write("\(cluster.data)/standby.signal", "", mode: 0o600, isTheirs: true)
-    // No write after a promotion is acknowledged alone before `sync` has said so.
-    try cluster.roles.setAcknowledging("ANY 1 (*)", isKnown: true)
+    try cluster.dataCopy.putBackOwnFiles()
+    if let error: String = cluster.stateFile.error { throw .notHere(error) }
+    if ControlFile(in: cluster.data)?.isOfPrimary == true, !cluster.isNewBackup { try cluster.starts.endLeadership() }
+    try cluster.write(cluster.standbySignal, "")
+    try cluster.roles.setAcknowledging(RoleHooks.nobody, isKnown: true)
     // A new copy has brought the leader's postgresql.auto.conf along.
-    let fresh = try DebianCluster(cluster.terms, cluster.session)
+    let fresh = try cluster.reread
     try fresh.archive.keepArchiveBacklog()
     try fresh.settingsFiles.addTemporarySettings()
     try start()
@@ -32,15 +29,7 @@ struct ServerProcess {
 
   /// In the role that the data directory asks for.
   func start() throws(HookEnd) {
-    // Debian's unit waits for ever for a server that did not start.
-    for words in [["kill", "--signal=KILL"], ["stop"], ["reset-failed"]] {
-      _ = try? DebianCluster.run("/usr/bin/systemctl", words + [cluster.unit], within: .seconds(5))
-    }
-    // An operator who stops both units is about to work on the files.
-    let agent = try? DebianCluster.run(
-      "/usr/bin/systemctl", ["show", "--property=ActiveState", "--value", "afloat.service"], within: .seconds(5))
-    if agent == "deactivating\n" { throw .tryAgain("the agent is stopping") }
-    try DebianCluster.run("/usr/bin/systemctl", ["start", "--no-block", cluster.unit], within: .seconds(5))
+    try UnitRequest.start.send()
     try waitForAnswer()
   }
 
@@ -50,43 +39,22 @@ struct ServerProcess {
   /// Below `demote_timeout`. The next hook continues the wait.
   private static let jobWaitPerHook = TimeSpan.seconds(3)
 
-  /// Lets `systemctl restart` or `start` finish, which would fail if we killed its server. The gate keeps clients out meanwhile.
-  /// Throws if a server runs afterwards, because the next check must find out its role.
+  /// Lets `systemctl restart` or `start` finish, which would fail if we killed its server. Throws if it has waited, because the
+  /// next check must find out the server's role.
   func yieldToSystemd() throws(HookEnd) {
     let deadline = Clock.monotonic + Self.jobWaitPerHook
-    var lastJob: Substring?
-    while let job = startJob {
-      if job == "start", lastJob != job, needsCrashRecovery { return }
-      let hasWaited = exchange(&lastJob, with: job) != nil
-      let limit = job == "start" && cluster.postmaster == nil ? Self.launchTimeout : Self.jobTimeout
-      guard let since = unitChangedAt, Clock.monotonic < since + limit else {
-        // The next hook has its full time for stopping and starting the server.
-        if hasWaited { throw .tryAgain("systemd takes too long to \(job) PostgreSQL") }
+    var hasWaited: Bool = false
+    while Clock.monotonic < deadline {
+      let job: [Substring] = try UnitRequest.job.send().split(separator: " ")
+      let limit = job.first == "start" && cluster.postmaster == nil ? Self.launchTimeout : Self.jobTimeout
+      guard let age: Int64 = job.last.flatMap({ Int64($0) }), age < limit.milliseconds else {
+        if hasWaited { break }
         return
       }
-      guard Clock.monotonic < deadline else { throw .tryAgain("waiting for systemd to \(job) PostgreSQL") }
+      hasWaited = true
       Threads.sleep(.milliseconds(100))
     }
-    if lastJob != nil, cluster.postmaster != nil { throw .tryAgain("systemd has just started PostgreSQL") }
-  }
-
-  private var unitChangedAt: Instant? {
-    let words = ["show", "--property=StateChangeTimestampMonotonic", "--value", cluster.unit]
-    let microseconds = try? DebianCluster.run("/usr/bin/systemctl", words, within: .seconds(2))
-    return microseconds.flatMap { Int64($0.prefix(while: \.isNumber)) }.map { Instant(nanoseconds: $0 * 1_000) }
-  }
-
-  /// The type of the unit's job. A `restart` turns into a `start` once the server has stopped.
-  private var startJob: Substring? {
-    let jobs = try? DebianCluster.run(
-      "/usr/bin/systemctl", ["list-jobs", "--no-legend", cluster.unit], within: .seconds(2))
-    return jobs?.split(separator: " ").first { $0 == "start" || $0 == "restart" }
-  }
-
-  /// A primary's recovery ends with a checkpoint, which may remove WAL that pg_rewind needs.
-  private var needsCrashRecovery: Bool {
-    !Files.exists("\(cluster.data)/standby.signal") && ControlFile(in: cluster.data)?.isShutDownPrimary != true
-      && (try? cluster.connect()) == nil
+    throw .tryAgain("systemd is starting PostgreSQL")
   }
 
   /// - Parameter orClosed: it is enough that a standby has replayed all its WAL.
@@ -116,13 +84,9 @@ struct ServerProcess {
   }
 
   /// The server's last complaints, once systemd has given up its unit.
-  private var startFailure: String? {
-    guard (try? DebianCluster.run("/usr/bin/systemctl", ["is-failed", cluster.unit], within: .seconds(2))) != nil else {
-      return nil
-    }
-    let journal = try? DebianCluster.run(
-      "/usr/bin/journalctl", ["--unit=\(cluster.unit)", "--lines=20", "--output=cat"], within: .seconds(2))
-    let complaints = (journal ?? "").split(separator: "\n").filter { line in
+  var startFailure: String? {
+    guard let journal: String = try? UnitRequest.failure.send() else { return nil }
+    let complaints = journal.split(separator: "\n").filter { line in
       !line.contains("starting up")
         && ["FATAL:", "DETAIL:", " in file ", "Error: invalid", "Error: Could not"].contains { line.contains($0) }
     }
@@ -137,7 +101,7 @@ struct ServerProcess {
   /// A replica starts well, and exits at a record that it cannot replay. Only its log tells why.
   var replayError: String? {
     guard Files.age(of: logFile) ?? Self.crashReportTime < Self.crashReportTime else { return nil }
-    let file = cluster.account.acting { open(logFile, O_RDONLY | O_CLOEXEC | O_NONBLOCK) }
+    let file = open(logFile, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
     guard file >= 0 else { return nil }
     defer { close(file) }
     var tail = [UInt8](repeating: 0, count: Self.logTailSize)
@@ -147,26 +111,6 @@ struct ServerProcess {
       let error = lines[..<context].suffix(3).last(where: { $0.contains("FATAL:  ") || $0.contains("PANIC:  ") })
     else { return nil }
     return error.split(separator: ":  ", maxSplits: 1).last.map { "WAL replay has failed: \($0)" }
-  }
-
-  /// A server that starts between the package's stop and its new files would run the old program with the new libraries.
-  func waitForPackage() throws(HookEnd) {
-    guard ["lock-frontend", "lock"].contains(where: { Self.isLocked("/var/lib/dpkg/\($0)") }) else { return }
-    let package = "postgresql-\(cluster.terms.version)"
-    let state = try? DebianCluster.run(
-      "/usr/bin/dpkg-query", ["-W", "-f=${db:Status-Status}", package], within: .seconds(3))
-    if ["half-installed", "half-configured", "unpacked"].contains(state) {
-      throw .tryAgain("waiting for dpkg to finish installing \(package)")
-    }
-  }
-
-  private static func isLocked(_ path: String) -> Bool {
-    let file = open(path, O_RDONLY | O_CLOEXEC)
-    guard file >= 0 else { return false }
-    defer { close(file) }
-    var lock = flock()
-    lock.l_type = Int16(F_WRLCK)
-    return fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK
   }
 
   // MARK: Stopping

@@ -33,14 +33,14 @@ struct SettingsFiles {
 
   /// Writes everything but who leads, and tells a running server. Debian must not start the server at boot: it may be an old leader.
   func prepare() throws(HookEnd) {
-    if !Files.exists(cluster.passwordFile) { try cluster.slots.noteFormerSlot() }
+    try cluster.dataCopy.putBackOwnFiles()
+    if !cluster.isManaged { try cluster.slots.noteFormerSlot() }
     try cluster.write("\(cluster.configuration)/start.conf", "manual\n", mode: 0o644)
     try cluster.write(
-      cluster.passwordFile, "*:*:*:\(DebianCluster.role):\(cluster.terms.secret)\n", mode: 0o600, isTheirs: true)
+      cluster.passwordFile, "*:*:*:\(DebianCluster.role):\(cluster.terms.secret)\n")
     let changes = try [
-      includeDirectory(), writeConfiguredSettings(), writeOwnSettings(), overrideKeptWAL(),
-      cluster.roles.restoreAcknowledging(),
-      writeAccess(),
+      includeDirectory(), cluster.starts.settleStandby(), writeConfiguredSettings(), writeOwnSettings(),
+      cluster.roles.restoreAcknowledging(), enforce(), writeAccess(),
     ]
     guard changes.contains(true), cluster.postmaster != nil else { return }
     reload()
@@ -59,10 +59,8 @@ struct SettingsFiles {
       var again = ServerSettings()
       again.read("\(cluster.configuration)/postgresql.conf")
       if again.directories.contains(directory) { return true }
-      try cluster.account.acting {
-        try Files.openToAppend("\(cluster.configuration)/postgresql.conf").writeAll(
-          Array("\ninclude_dir = 'conf.d'\n".utf8))
-      }
+      try Files.openToAppend("\(cluster.configuration)/postgresql.conf").writeAll(
+        Array("\ninclude_dir = 'conf.d'\n".utf8))
     } catch { throw .tryAgain("postgresql.conf needs the line include_dir = 'conf.d': \(error)") }
     cluster.session.notify("added include_dir = 'conf.d' to \(cluster.configuration)/postgresql.conf")
     return true
@@ -74,10 +72,12 @@ struct SettingsFiles {
     return value.split { $0 == "," || $0 == " " }.contains { $0 == "*" || $0 == "0.0.0.0" || $0 == "::" }
   }
 
-  /// Whether a value of `listen_addresses` surely leaves out the service's VIP.
-  func missesVIP(listeningOn value: String) -> Bool {
-    let own: [String?] = [cluster.terms.members[cluster.terms.node], "localhost", "127.0.0.1", "::1"]
-    return cluster.terms.hasVIP && value.split { $0 == "," || $0 == " " }.allSatisfy { own.contains(String($0)) }
+  /// False if a value of `listen_addresses` surely leaves out the members or the service's VIP.
+  func mayServeClients(listeningOn value: String) -> Bool {
+    let own: [String?] = [
+      "localhost", "127.0.0.1", "::1", cluster.terms.hasVIP ? cluster.terms.members[cluster.terms.node] : nil,
+    ]
+    return value.split { $0 == "," || $0 == " " }.contains { !own.contains(String($0)) }
   }
 
   private func writeOwnSettings() throws(HookEnd) -> Bool {
@@ -89,11 +89,11 @@ struct SettingsFiles {
     }
     let limit = "\(slotLimitInGibibytes)GB"
     // A replica that receives nothing still reports, so commits wait until it gives up. A leader's subscriptions need more time.
-    let ofReplica = Files.exists("\(cluster.data)/standby.signal") ? [("wal_receiver_timeout", "10s")] : []
+    let ofReplica = cluster.runsAsPrimary ? [] : [("wal_receiver_timeout", "10s")]
     let fixed = Self.defaults + ofReplica
     all +=
       (fixed + [
-        ("max_slot_wal_keep_size", limit), ("wal_keep_size", cluster.dataCopy.keepsWALForRewind ? limit : "512MB"),
+        ("max_slot_wal_keep_size", limit), ("wal_keep_size", cluster.state.keepsWALForRewind ? limit : "512MB"),
       ])
       .filter { name, _ in
         cluster.settings.operatorsEntry(name) == nil && !configuredSettings.contains { $0.name == name }
@@ -108,6 +108,7 @@ struct SettingsFiles {
       "recovery_target_timeline": "latest", "recovery_target_action": "pause", "recovery_target_inclusive": "on",
     ]
     all += Set(targets.map(\.name)).sorted().map { ($0, usual[$0] ?? "") }
+    all.append((ReplicaNames.announcement, "on"))
     let text = "# Written by Afloat.\n" + all.map(ServerSettings.line).joined()
     return try cluster.write("\(directory)/afloat.conf", text, mode: 0o644)
   }
@@ -131,7 +132,7 @@ struct SettingsFiles {
     cluster.session.refusedSettings =
       missingLibrary(in: wanted).map { ("", $0) } ?? error(in: wanted).map { (text, $0) }
     guard cluster.session.refusedSettings == nil else { return false }
-    return try cluster.write(settingsFile, text, mode: 0o640, isTheirs: true)
+    return try cluster.write(settingsFile, text, mode: 0o640)
   }
 
   func missingLibrary(in wanted: [(name: String, value: String)]) -> String? {
@@ -155,45 +156,58 @@ struct SettingsFiles {
   private func writeAccess() throws(HookEnd) -> Bool {
     let path = accessFile
     let members = cluster.terms.members.sorted { $0.key < $1.key }.map(\.value)
-    let memory: String = "\(cluster.configuration)/afloat.members"
-    let remembered: [IPAddress] = cluster.lines(of: memory).compactMap { IPAddress(String($0)) }
+    let remembered: [IPAddress] = cluster.state.knownAddresses.compactMap { IPAddress($0) }
     // A program that replaces the file in place may be half done.
     for _ in 0..<5 {
-      guard let before = cluster.read(path) else { throw .notHere("\(path) cannot be read") }
+      guard let before = try? Files.read(path) else { throw .notHere("the user postgres cannot read \(path)") }
       let rules = AccessRules(before)
       let wanted = rules.file(
         members: members, remembered: remembered + cluster.terms.witnesses.filter { !remembered.contains($0) },
         configured: cluster.terms.accessRules ?? rules.configured,
         last: cluster.terms.lastAccessRules ?? rules.lastBlock, requiresTLS: cluster.requiresTLS)
-      let known: [IPAddress] = AccessRules(wanted).knownAddresses
-      if known != remembered { _ = try? cluster.write(memory, known.map { "\($0)\n" }.joined(), mode: 0o644) }
+      try? cluster.stateFile.update { $0.knownAddresses = AccessRules(wanted).knownAddresses.map { "\($0)" } }
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
-      if cluster.read(path) == before { return try cluster.write(path, wanted, mode: 0o640, isTheirs: true) }
+      if (try? Files.read(path)) == before { return try Files.update(path, with: wanted, mode: 0o640) }
     }
     throw .tryAgain("cannot update \(path): another program keeps changing it")
   }
 
   // MARK: The source
 
+  static let sourceNames: [String] = ["primary_conninfo", "primary_slot_name", "wal_retrieve_retry_interval"]
+  private var sourceFile: String { "\(directory)/afloat-source.conf" }
+
   /// The time-out holds for this connection alone, so logical consumers keep the operator's. Slot synchronisation needs the database.
-  func source(_ peer: Peer?) -> String {
-    peer.map {
-      cluster.access(to: $0, as: cluster.terms.node.text, passwords: StreamPermit.File(cluster).path)
-        + " dbname=postgres options=-cwal_sender_timeout=5s"
-    } ?? ""
+  func source(_ peer: Peer?) -> (connection: String, slot: String) {
+    guard let peer else { return ("", "") }
+    let (node, generated) = (cluster.terms.node, ReplicaNames.generated(cluster.terms.node))
+    let isKnown: Bool =
+      cluster.session.knowsNames[peer.name] ?? cluster.settings["primary_conninfo"]?.contains(generated) ?? false
+    let access: String = cluster.access(
+      to: peer, as: isKnown ? generated : node.text, passwords: StreamPermit.File(cluster).path)
+    return (
+      access + " dbname=postgres options=-cwal_sender_timeout=5s",
+      isKnown ? cluster.names.slot(of: node) : ReplicaNames.plainSlot(node)
+    )
   }
 
-  /// Nil: follow nobody. True if that is new. The receiver also needs a `StreamPermit`.
+  /// False if an operator has pointed the replica somewhere else.
+  var ownsSource: Bool {
+    cluster.settings["primary_conninfo"]
+      == cluster.settings.entries.last { $0.name == "primary_conninfo" && $0.file == sourceFile }?.value
+  }
+
+  /// Nil: follow nobody. True if that is new; the server has then been told. The receiver also needs a `StreamPermit`.
   @discardableResult
   func setSource(_ peer: Peer?) throws(HookEnd) -> Bool {
-    let slot = peer == nil ? "" : ReplicationSlots.slot(of: cluster.terms.node.text)
     // A follower of nobody looks for new files, and logs that each time.
-    let retry = peer == nil ? "5s" : "100ms"
-    let lines = [
-      ("primary_conninfo", source(peer)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
-    ]
-    return try cluster.write("\(directory)/afloat-source.conf", lines.map(ServerSettings.line).joined(), mode: 0o644)
+    let values: [String] = [source(peer).connection, source(peer).slot, peer == nil ? "5s" : "100ms"]
+    let isNew: Bool = try cluster.write(
+      sourceFile, zip(Self.sourceNames, values).map(ServerSettings.line).joined(), mode: 0o644)
+    if ownsSource || !cluster.terms.isPaused, try enforce(only: Set(Self.sourceNames)) { return true }
+    if isNew { reload() }
+    return isNew
   }
 
   /// Feedback holds back vacuum on the leader, so a replica synchronises slots only while the leader has some with `failover`.
@@ -209,18 +223,12 @@ struct SettingsFiles {
   /// Has the server read its files, and returns when it goes by this value of the setting.
   func apply(_ name: String, _ value: String, _ connection: Connection) throws(HookEnd) {
     let isSet = "current_setting('\(name)') = '\(value)'"
-    // Settings of the server's own file win over Afloat's; a copy brings them along.
-    for own in ["primary_conninfo", "primary_slot_name"]
-    where cluster.settings.entry(own)?.file == automaticFile {
-      try connection.ask("alter system reset \(own)")
-    }
     reload()
     if try connection.wait(until: isSet, within: .seconds(2)) { return }
-    let other = cluster.settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) overrides the setting" }
     let errors = try cluster.process.configurationErrors(connection)
     throw .tryAgain(
       "PostgreSQL has not applied \(name) from \(directory): "
-        + "\(errors.first ?? other ?? "the reload has not taken effect after 2 s")"
+        + "\(errors.first ?? "the reload has not taken effect after 2 s")"
     )
   }
 

@@ -6,7 +6,7 @@ package import Control
 internal import FoundationEssentials
 internal import Kernel
 internal import PostgreSQL
-internal import Primitives
+package import Primitives
 package import Services
 
 protocol ServiceKind: Sendable {
@@ -125,7 +125,20 @@ private struct PostgreSQLKind: ServiceKind {
   func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
     -> [Risk]
   {
-    let check: ChangeCheck = ChangeCheck(service, since: old, cluster)
+    let members: [String] = cluster.members.filter { $0.role == .voter }.map { "\($0.name)=\($0.address)" }
+    let environment: [String] =
+      PostgreSQLProgram(service, path: "").variables(HookContext(secret: "thischeckneverconnects"))
+      + ["AFLOAT_NODE=\(cluster.node)", "AFLOAT_MEMBERS=\(members.joined(separator: ","))"]
+    let end: ServiceProgramEnd? = (try? ServiceProgramRunner())?.run(
+      "/proc/self/exe", [PostgreSQLCommand.programName, "review"], environment: environment, within: .seconds(8),
+      keepsOutput: true)
+    var review: HookAnswer = HookAnswer(
+      status: end?.isGood == true ? 0 : 1, output: String(decoding: end?.output.dropLast() ?? [], as: UTF8.self),
+      reason: end?.lines.joined(separator: " ") ?? "")
+    if review.status != 0, review.reason.isEmpty {
+      review.reason = "the check of cluster \(service.cluster) did not finish"
+    }
+    let check: ChangeCheck = ChangeCheck(service, since: old, review: review)
     return check.errors.map { Risk(.serviceBroken, $0) } + check.warnings.map { Risk(.serviceUnready, $0) }
   }
 
@@ -133,12 +146,12 @@ private struct PostgreSQLKind: ServiceKind {
     -> any ServiceHooks
   {
     // Under this name the agent's own program is the hooks.
-    let path = "\(context.runDirectory)/\(PostgreSQLHooks.programName)"
+    let path = "\(context.runDirectory)/\(PostgreSQLCommand.programName)"
     try Files.link(path, to: try Files.ownExecutable())
     let witnesses: [String] = members.filter { $0.role != .voter }.flatMap(\.addresses).map { "\($0)" }
     // PostgreSQL keeps its log for each member that it knows.
     return try ProgramHooks(
-      service, PostgreSQLProgram(service, path: path, witnesses: witnesses),
+      service, PostgreSQLProgram(service, path: path, witnesses: witnesses, founder: members.first?.name),
       .init(members.filter { $0.role == .voter }, context))
   }
 }
@@ -148,8 +161,10 @@ package struct PostgreSQLProgram: HookProgram {
   private let service: ServiceConfiguration
   private let path: String
   private let witnesses: [String]
+  private let founder: NodeName?
 
-  package init(_ service: ServiceConfiguration, path: String, witnesses: [String] = []) {
+  package init(_ service: ServiceConfiguration, path: String, witnesses: [String] = [], founder: NodeName? = nil) {
+    self.founder = founder
     self.service = service
     self.path = path
     self.witnesses = witnesses
@@ -171,6 +186,7 @@ package struct PostgreSQLProgram: HookProgram {
       "AFLOAT_LOSS_ACCEPTED=\(context.lossAccepted?.description ?? "")",
       "AFLOAT_FIRST_TERM=\(context.firstTerm?.description ?? "")",
       "AFLOAT_WITNESSES=\(witnesses.joined(separator: ","))", "AFLOAT_VIP=\(service.vip ?? "")",
+      "AFLOAT_FOUNDER=\(founder?.text ?? "")",
       "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
       "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
       "AFLOAT_TLS=\(service.postgresql.requiresTLS == true ? "yes" : "no")",

@@ -67,6 +67,16 @@ package final class ProgramHooks: ServiceHooks {
     return HookResult(outcome, report: report, reason: end.isGood ? "" : end.reason(path, words[0], limit(of: hook)))
   }
 
+  package func run(_ hook: FinalHook, _ context: HookContext) -> HookResult {
+    guard let path: String = program.path(of: hook.rawValue) else { return HookResult(.done) }
+    runner.begin()
+    let call: HookCall = HookCall(words: [hook.rawValue], environment: environment(.check, context))
+    let end: ServiceProgramEnd = runner.call(path, call, within: service.timeout)
+    return end.isGood
+      ? HookResult(.done, reason: end.lines.joined())
+      : HookResult(.retry, reason: end.reason(path, hook.rawValue, service.timeout))
+  }
+
   private func limit(of hook: Hook) -> TimeSpan {
     switch hook {
     case .demote: service.demoteTimeout

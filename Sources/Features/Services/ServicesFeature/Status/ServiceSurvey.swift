@@ -110,8 +110,12 @@ package struct ServiceSurvey {
   ) -> String {
     var reasons = view.reason.isEmpty ? member.signInErrors(in: service) : [view.reason]
     let isDrained = sources.drains.contains { $0.node == member.name }
-    let drained = "it cannot take over until you run afloat undrain \(member.name)"
-    if isDrained, service.leader == nil { reasons.insert(drained, at: 0) }
+    let isLastResort: Bool = configured.hasCopies && configured.isAutomatic
+    let drained: String =
+      isLastResort
+      ? "it is drained, and takes over only if no other member can"
+      : "it cannot take over until you run afloat undrain \(member.name)"
+    if isDrained, service.leader == nil, !isLastResort { reasons.insert(drained, at: 0) }
     let percent = service.members.compactMap { $0.database?.copyProgress[member.name] }.first
     if let hook = view.hook, hook != "check" {
       reasons.append("the hook '\(hook)' is running" + (percent.map { ", at \($0) %" } ?? ""))

@@ -1,0 +1,68 @@
+// The names of a replica's stream and slot. PostgreSQL counts any receiver with a listed name as synchronous, so Afloat generates
+// names that no other program picks. Older releases know a replica only by its member's name, here called its plain name.
+
+internal import Cryptography
+package import Primitives
+
+package struct ReplicaNames {
+  /// A WAL sender that streams to a member's replica.
+  package struct Stream {
+    package var node: NodeName
+    package var hasPlainName: Bool
+    package var flushed: UInt64
+  }
+
+  static let prefix: String = "afloat_"
+  /// A server announces by this setting that its agent knows the generated names.
+  static let announcement: String = "afloat.generated_names"
+
+  private let members: [NodeName]
+
+  package init(members: [NodeName]) { self.members = members }
+
+  /// The hash tells apart names that differ only in case, in punctuation or near their end.
+  package static func generated(_ node: NodeName) -> String {
+    let hash: [UInt8] = Array(node.text.utf8).withUnsafeBytes(AuthenticationKey(bytes: Array(prefix.utf8)).digest).bytes
+    return "\(plainSlot(node).prefix(50))_\(Array(hash.prefix(6)).hexadecimal.lowercased())"
+  }
+
+  static func plainSlot(_ node: NodeName) -> String {
+    prefix + node.text.lowercased().prefix(56).map { $0.isLetter || $0.isNumber ? $0 : "_" }
+  }
+
+  /// Older leaders drop slots that they do not know, so a slot keeps its plain name unless two members would share that.
+  package func slot(of node: NodeName) -> String {
+    let plain: String = Self.plainSlot(node)
+    return members.contains { $0 != node && Self.plainSlot($0) == plain } ? Self.generated(node) : plain
+  }
+
+  /// Nil for another program's stream. Only one process at a time can use a slot.
+  package func stream(named name: String, slot: String, flushed: UInt64) -> Stream? {
+    members.first { node in
+      [node.text, Self.generated(node)].contains(name) && [self.slot(of: node), Self.plainSlot(node)].contains(slot)
+    }
+    .map { Stream(node: $0, hasPlainName: name == $0.text, flushed: flushed) }
+  }
+
+  /// The value of `synchronous_standby_names`. It has a replica's plain name until that replica streams under the generated one.
+  package func list(_ count: Int, of replicas: [NodeName], streams: [Stream], replacing present: String) -> String {
+    guard count > 0 else { return "" }
+    let names: [String] = replicas.sorted().flatMap { node in
+      let isPlain: Bool = streams.first { $0.node == node }?.hasPlainName ?? Self.names(in: present).contains(node.text)
+      return [Self.generated(node)] + (isPlain ? [node.text] : [])
+    }
+    return "ANY \(count) (\(names.map { "\"\($0)\"" }.joined(separator: ", ")))"
+  }
+
+  package func replicas(in list: String) -> [NodeName] {
+    members.filter { !Set(Self.names(in: list)).isDisjoint(with: [$0.text, Self.generated($0)]) }.sorted()
+  }
+
+  func knowsAll(in list: String) -> Bool {
+    Set(Self.names(in: list)).isSubset(of: members.flatMap { [$0.text, Self.generated($0)] })
+  }
+
+  static func names(in list: String) -> [String] {
+    list.split(separator: "\"").enumerated().filter { $0.offset % 2 == 1 }.map { String($0.element) }
+  }
+}
