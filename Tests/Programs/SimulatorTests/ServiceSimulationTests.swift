@@ -7,13 +7,13 @@ import Testing
 @Suite struct `Services in a simulated cluster` {
   @Test func `lose no write that a client knows of, and come to rest with every copy`() {
     var totals = ServiceTotals()
-    for seed in UInt64(1)...8 {
+    for seed in UInt64(1)...10 {
       let outcome = ServiceSimulation.run(ServiceSimulationSetup(seed: seed))
       #expect(outcome.violation == nil)
       totals.add(outcome.totals)
     }
     #expect(totals.acknowledged > 200 && totals.promotions > 16 && totals.rebuilds > 8 && totals.crashes > 40)
-    #expect(totals.removals > 0 && totals.questions > 0)
+    #expect(totals.removals > 0 && totals.questions > 0 && totals.startsByHand > 0)
   }
 
   @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598, 2927, 3500, 4552])
@@ -38,6 +38,18 @@ import Testing
     setup.worldFault = ServiceWorldFault(rawValue: name)
     #expect(!setup.faults.isEmpty || setup.worldFault != nil)
     #expect(ServiceSimulation.run(setup).violation != nil)
+  }
+
+  /// Only these seeds start a replica as a primary. The search ends at the first loss.
+  @Test func `lose acknowledged writes if a replica credits its own writes to the last term`() {
+    let seeds = (UInt64(1)...110).filter { (6...8).contains($0 % 11) }
+    let isFound = seeds.contains { seed in
+      var setup = ServiceSimulationSetup(seed: seed)
+      setup.worldFault = .creditsHandWrites
+      let words = (ServiceSimulation.run(setup).violation ?? "").split(separator: " ")
+      return words.contains("leads") && words.contains("without")
+    }
+    #expect(isFound)
   }
 }
 

@@ -97,7 +97,7 @@ extension ServiceSimulation {
 
   // MARK: Data
 
-  private mutating func write(_ node: Int) {
+  mutating func write(_ node: Int) {
     guard let database = hosts[node].database, database.role == .leader, !database.isCloning else { return }
     // Programs on the machine itself write also behind a gate that is shut.
     let isKnown = newest.map { hosts[$0.node].database?.identity == database.identity } ?? false

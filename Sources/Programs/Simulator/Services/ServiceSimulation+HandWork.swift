@@ -1,4 +1,4 @@
-// The last round: an operator takes the databases out of the agents' hands, works on one of them, and gives them back.
+// The last round: an operator restarts a database, or takes it out of the agents' hands, works on it, and gives it back.
 // No entry that a user wrote meanwhile may vanish, unless the operator gives it up.
 
 import Primitives
@@ -10,10 +10,17 @@ extension ServiceSimulation {
     else { return }
     (restore, stranded) = (nil, [])
     known.formIntersection(log.map(\.number))
-    switch random.below(4) {
-    case 0: restorePausedLeader(leader)
-    case 1: promoteReplica(of: leader)
-    default: removeAndAdd(leader)
+    switch setup.seed % 11 {
+    case 6...8: startReplicaAsPrimary(of: leader)
+    case 9: restartJointly(leader)
+    // A failback that has waited for its turn could void the operator's choice.
+    case 10 where service.failback == nil: startFormerLeader(leader)
+    default:
+      switch random.below(4) {
+      case 0: restorePausedLeader(leader)
+      case 1: promoteReplica(of: leader)
+      default: removeAndAdd(leader)
+      }
     }
     rest()
   }
@@ -70,6 +77,74 @@ extension ServiceSimulation {
     // The first start must find the data by itself.
     known.formUnion(written)
     go(for: 3_600_000_000)
+  }
+
+  // MARK: Starts by hand
+
+  /// All machines lose power. A lagging replica runs as a primary, and is a standby again before the others boot in any order.
+  private mutating func startReplicaAsPrimary(of leader: Int) {
+    let node: Int = pickReplica(of: leader)
+    cut[leader] |= 1 << UInt64(node)
+    let lag: Int64 = 10_000_000 + delay(upTo: 50_000_000)
+    write(leader)
+    go(for: lag)
+    guard hosts[leader].isGateOpen else { return }
+    // This entry keeps the leader from streaming the entries by hand later. The real hook `follow` refuses that by itself.
+    write(leader)
+    note("--- power cut, and n\(node + 1) is started as a primary")
+    totals.startsByHand += 1
+    cut[leader] = 0
+    for one in hosts.indices {
+      let boot: Int64 = one == node ? 0 : delay(upTo: 2_000_000_000)
+      stopAgent(one, until: now + 400_000_000 + boot)
+      hosts[one].database?.stop()
+    }
+    go(for: 250_000_000)
+    // Crash recovery ends with a checkpoint, from which on the hook reports an unmarked stretch.
+    let term: Term? = setup.worldFault == .creditsHandWrites ? hosts[node].database?.log.last?.term : nil
+    var checkpoint: SimulatedDatabase.Entry = SimulatedDatabase.Entry(term: term, number: nextNumber, isMark: true)
+    checkpoint.hidesFork = random.chance(1, in: 3)
+    nextNumber += 1
+    hosts[node].database?.log.append(checkpoint)
+    for _ in 0..<2 {
+      let written: [Int] = writeByHand(on: node)
+      stranded.formUnion(written)
+    }
+    startAsStandby(node)
+    // A failback ends within this time too.
+    go(for: 4_500_000_000)
+    answerQuestion(about: node)
+  }
+
+  /// The leader's agent and database restart together, as after a package update. `handle` fails if a node then asks for consent.
+  private mutating func restartJointly(_ leader: Int) {
+    note("--- n\(leader + 1)'s agent and database restart")
+    let (agentPause, databasePause): (Int64, Int64) = (delay(upTo: 600_000_000), delay(upTo: 300_000_000))
+    // No replica has this entry, so a successor has to discard it.
+    write(leader)
+    stopAgent(leader, until: now + 1_000_000 + agentPause)
+    hosts[leader].database?.stop()
+    go(for: databasePause)
+    if hosts[leader].database?.role == .stopped { startAsStandby(leader) }
+    go(for: 2_000_000_000)
+  }
+
+  /// The leader loses power, and is started as a primary after the failover. Its marks credit the new entries to its own term.
+  private mutating func startFormerLeader(_ leader: Int) {
+    note("--- n\(leader + 1) loses power, and is started as a primary later")
+    totals.startsByHand += 1
+    let boot: Int64 = 1_600_000_000 + delay(upTo: 500_000_000)
+    stopAgent(leader, until: now + boot)
+    hosts[leader].database?.stop()
+    go(for: 1_500_000_000)
+    stranded = Set(writeByHand(on: leader))
+    if random.chance(1, in: 2) { startAsStandby(leader) }
+    answerQuestion(about: leader)
+  }
+
+  private mutating func startAsStandby(_ node: Int) {
+    let (time, replay): (Int64, Int64) = (now, delay(upTo: 100_000_000))
+    hosts[node].database?.startFollowing(nil, now: time, replay: replay)
   }
 
   // MARK: A promotion by hand

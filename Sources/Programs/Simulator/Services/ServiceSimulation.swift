@@ -22,6 +22,8 @@ package enum ServiceWorldFault: String, CaseIterable, Sendable {
   case overwritesOwnWrites = "overwrites-own-writes"
   /// A replica connects by itself to a leader that has restarted.
   case reconnectsUncompared = "reconnects-uncompared"
+  /// A replica that ran as a primary credits its own entries to the last leader's term.
+  case creditsHandWrites = "credits-hand-writes"
 }
 
 package struct ServiceSimulationSetup: Sendable {
@@ -46,6 +48,7 @@ package struct ServiceTotals: Hashable, Sendable {
   package var restores = 0
   package var removals = 0
   package var questions = 0
+  package var startsByHand: Int = 0
 
   package init() {}
 
@@ -61,12 +64,13 @@ package struct ServiceTotals: Hashable, Sendable {
     restores += other.restores
     removals += other.removals
     questions += other.questions
+    startsByHand += other.startsByHand
   }
 
   package var line: String {
     "histories \(histories): writes \(writes), acknowledged \(acknowledged), promotions \(promotions), gates opened "
       + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes), restores \(restores), "
-      + "removals \(removals), questions about work by hand \(questions)"
+      + "removals \(removals), starts by hand \(startsByHand), questions about work by hand \(questions)"
   }
 }
 

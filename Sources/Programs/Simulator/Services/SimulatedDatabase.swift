@@ -16,6 +16,8 @@ struct SimulatedDatabase {
     var erasesMark = false
     /// A user wrote it while no agent managed the database.
     var isByHand = false
+    /// It begins an unmarked stretch, and the hook cannot find that place. See `History.hasUnknownFork`.
+    var hidesFork: Bool = false
   }
   enum Role { case leader, follower, stopped }
 
@@ -55,6 +57,10 @@ struct SimulatedDatabase {
       if entry.erasesMark { stretches[stretches.count - 1].term = nil }
     }
     if log.isEmpty { stretches = [Stretch(term: nil, start: 0)] }
+    let last: Int = stretches.count - 1
+    if last > 0, log[Int(stretches[last].start) / Self.scale].hidesFork {
+      stretches[last].start = stretches[last - 1].start
+    }
     let whole = UInt64(log.count * Self.scale)
     return History(identity: identity, stretches: stretches, end: whole + UInt64(partial), applied: whole)
   }
