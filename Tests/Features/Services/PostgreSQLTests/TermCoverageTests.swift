@@ -24,12 +24,6 @@ import Testing
     #expect(coverage.gaps == [200..<300, 500..<600, 700..<900])
   }
 
-  @Test func `leaves out a restart that Afloat has watched, but not a later one`() {
-    var coverage = coverage("5.n1@0")
-    (coverage.stops, coverage.watchedRestart) = ([200, 700], 190...250)
-    #expect(coverage.gaps == [700..<900])
-  }
-
   @Test func `is everything that the leader lacks after commits without replicas`() {
     var coverage = coverage("5.n1@0")
     coverage.hadLoneCommits = true

@@ -64,11 +64,19 @@ import Testing
     #expect(reasons(try sources()) == [])
   }
 
-  @Test(arguments: [true, false]) func `a drained replica cannot take over`(hasLeader: Bool) throws {
-    var (sources, views) = try survey("") { if !hasLeader { $0[n1] = nil } }
+  @Test(arguments: [
+    ("", true, "it is drained, and takes over only if no other member can"),
+    ("", false, "it is waiting for a majority to grant it the leader lease"),
+    (", failover: manual", true, "it cannot take over until you run afloat undrain n2"),
+    (", failover: manual", false, "it cannot take over until you run afloat undrain n2"),
+  ])
+  func `a drained replica takes over only with automatic failover`(options: String, hasLeader: Bool, reason: String)
+    throws
+  {
+    var (sources, views) = try survey(options) { if !hasLeader { $0[n1] = nil } }
     sources.drains = [APIDrain(node: "n2", phase: .drained, by: "n1", reason: "", since: sources.now)]
     ServiceSurvey.add(views, to: &sources)
-    #expect(sources.services[0].members[1].reason == "it cannot take over until you run afloat undrain n2")
+    #expect(sources.services[0].members[1].reason == reason)
   }
 
   @Test func `without a leader the verdict says since when, and what each node lacks`() throws {
