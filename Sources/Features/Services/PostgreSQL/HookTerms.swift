@@ -22,6 +22,12 @@ package struct HookEnd: Error {
   package static func nowhere(_ reason: String) -> HookEnd { HookEnd(status: 6, reason: reason) }
 }
 
+/// Runs a system call, whose error may pass.
+@discardableResult
+func retriable<Value: ~Copyable>(_ work: () throws -> Value) throws(HookEnd) -> Value {
+  do { return try work() } catch { throw .tryAgain("\(error)") }
+}
+
 package struct HookTerms: Sendable {
   package var node: NodeName
   /// Addresses of the members.
@@ -41,6 +47,8 @@ package struct HookTerms: Sendable {
   package var isPaused: Bool
   /// See `HookContext`.
   package var isLeading: Bool
+  /// The agent says so. A hook that an operator runs by hand only assumes it.
+  package var hasLease: Bool
   /// The configuration lists this member first, as it does the one on which `afloat init` ran.
   package var isFounder: Bool
   package var lossAccepted: Term?
@@ -82,6 +90,7 @@ package struct HookTerms: Sendable {
     isPlanned = environment["AFLOAT_PLANNED"] == "yes"
     isPaused = environment["AFLOAT_PAUSED"] == "yes"
     isLeading = environment["AFLOAT_LEADING"] != "no"
+    hasLease = environment["AFLOAT_LEADING"] == "yes"
     isFounder = environment["AFLOAT_FOUNDER"] == node.text
     lossAccepted = environment["AFLOAT_LOSS_ACCEPTED"].flatMap { Term($0) }
     firstTerm = environment["AFLOAT_FIRST_TERM"].flatMap { Term($0) }

@@ -8,26 +8,14 @@ internal import Primitives
 internal import Services
 
 package enum PostgreSQLHooks {
-  /// The environment variables that it reads.
-  package static let variables = [
-    "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
-    "AFLOAT_PAUSED", "AFLOAT_LEADING", "AFLOAT_LOSS_ACCEPTED", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS",
-    "AFLOAT_HBA", "AFLOAT_HBA_LAST", "AFLOAT_TLS",
-    "AFLOAT_SETTINGS", "AFLOAT_FIRST_TERM", "AFLOAT_DISCARD", "AFLOAT_WITNESSES", "AFLOAT_VIP", "AFLOAT_FOUNDER",
-  ]
-  package static let usage = """
-    usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart
-    The agent runs this, and sets AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
-    Exit status: 0 done, 1 try again, 3 rebuild first, 5 not possible on this node, 6 not possible on any node.
-
-    """
-
   /// Clients may be waiting for these hooks, and for the looks that follow them so soon.
   private static let urgent = ["promote", "follow", "demote", "sync"]
   private static let hurry = TimeSpan.milliseconds(700)
 
   /// It belongs to PostgreSQL's user, and the agent's unit removes its parent at its end, also after a crash.
   package static func runDirectory(of cluster: String) -> String { "\(runParent)/\(cluster)" }
+  /// It outlasts the agent, as does a hook that an operator runs by hand.
+  package static func lockFile(of cluster: String) -> String { "/run/afloat-postgresql-\(cluster).lock" }
   package static let runParent: String = "/run/afloat-postgresql"
 
   /// Answers calls until the end of the input, which is a socket. Returns the exit status.
@@ -55,7 +43,7 @@ package enum PostgreSQLHooks {
     do throws(HookEnd) {
       guard geteuid() != 0 else { throw .nowhere("the hooks do not run as root") }
       let cluster = try DebianCluster(HookTerms(environment), session)
-      if words == ["review"] { return ChangeCheck.review(cluster) }
+      if words == ["review"] { return review(cluster) }
       loadState(cluster)
       if words == ["release"] { return HookAnswer(status: 0, reason: try cluster.starts.release()) }
       if words == ["halt"] { return HookAnswer(status: 0, reason: try cluster.starts.halt()) }
@@ -89,14 +77,20 @@ package enum PostgreSQLHooks {
     }
   }
 
+  /// Writes nothing. The output is the port, and the reason is the error in `postgresql.settings`.
+  private static func review(_ cluster: DebianCluster) -> HookAnswer {
+    let (files, wanted) = (cluster.settingsFiles, cluster.terms.settings ?? [])
+    let error: String? = files.missingLibrary(in: wanted) ?? files.error(in: wanted, within: .seconds(5))
+    return HookAnswer(status: 0, output: cluster.port, reason: error ?? "")
+  }
+
   private static func loadState(_ cluster: DebianCluster) {
     let file: StateFile = cluster.stateFile
     file.load()
     // The state outlasts `pg_dropcluster`, and says nothing about a new cluster of the same name.
-    if !cluster.isManaged,
-      !cluster.dataCopy.isTorn || file.value.tornIdentity != ControlFile(in: cluster.data)?.identity
-    {
+    if !cluster.isManaged, file.value != StoredState(), !Files.exists(cluster.dataCopy.tornMark) {
       try? file.update { $0 = StoredState() }
+      try? cluster.remove([cluster.dataCopy.aside])
     }
     if !cluster.session.hasMigrated {
       cluster.session.hasMigrated = (try? file.migrateMarkers(from: cluster.configuration)) != nil
@@ -105,12 +99,7 @@ package enum PostgreSQLHooks {
 
   private static func change(_ cluster: DebianCluster, _ words: [String]) throws(HookEnd) -> CopyReport? {
     // A hook that an earlier agent left behind may still run.
-    let lock: FileDescriptor?
-    do {
-      lock = try Files.lock("\(cluster.runDirectory)/lock")
-    } catch {
-      throw .tryAgain("\(error)")
-    }
+    let lock = try retriable { try Files.lock(lockFile(of: "\(cluster.terms.version)-\(cluster.terms.cluster)")) }
     guard let lock else { throw .tryAgain("another hook is still running") }
     defer { withExtendedLifetime(lock) {} }
     switch (words.first, words.count) {
@@ -120,7 +109,7 @@ package enum PostgreSQLHooks {
     case ("follow", 2): try cluster.roles.follow(words[1])
     case ("rebuild", 2): try cluster.dataCopy.rebuild(words[1])
     case ("sync", 2...): try cluster.roles.acknowledge(Array(words.dropFirst()))
-    default: throw .nowhere("'\(words.joined(separator: " "))' is not a hook\n\(usage)")
+    default: throw .nowhere("'\(words.joined(separator: " "))' is not a hook (see afloat-postgresql --help)")
     }
     return nil
   }

@@ -74,13 +74,17 @@ final class Session {
   var term: Term?
   /// The replica ends at this position, and has writes from outside the service's terms that the leader lacks.
   var ownWritesAt: UInt64?
-  /// A standby writes no WAL, so one search holds for its process and its last mark.
-  var forkSearch: (process: [String], mark: Stretch, search: ForkSearch)?
+  /// The last search, for this process and this mark. `isTrusted`: all WAL since then has come from the mark's own leader.
+  var forkSearch: (process: [String], mark: Stretch, search: ForkSearch, isTrusted: Bool)?
+  /// The address from which the replica streamed at the last check.
+  var sender: String?
+  var startCount: Int = 0
   /// The next attempt waits until then.
   var failedRewind: (error: HookEnd, until: Instant)?
   /// Whether the last check was during a pause.
   var wasPaused: Bool = false
   var hasMigrated: Bool = false
+  var hasEnforced: Bool = false
   private var stateFile: StateFile?
   /// The end of the WAL after a promotion, until the next hook that changes something.
   var promotedEnd: UInt64?

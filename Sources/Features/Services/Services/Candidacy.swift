@@ -165,6 +165,17 @@ package struct Candidacy: Hashable, Sendable {
     return .promote(successor(of: record, me, history, setup))
   }
 
+  /// One of these nodes that could lead as well as `me`.
+  func alternative(to me: NodeName, among nodes: [NodeName]) -> NodeName? {
+    guard let record = newest, let own: Reach = position(of: me).flatMap(record.reach) else { return nil }
+    return nodes.first { node in
+      guard node != me, record.copies.contains(node), let copy = copies[node], copy.isFit, !copy.isDelayed else {
+        return false
+      }
+      return position(of: node).flatMap(record.reach).map { $0 >= own } ?? false
+    }
+  }
+
   /// Whether `next` only gives the running leader a new term.
   func onlyMarks(_ next: ServiceRecord, _ me: NodeName) -> Bool {
     next.lossAccepted != next.term && newest.map { copies[me]?.leads($0.term) ?? false } ?? false

@@ -254,6 +254,14 @@ package struct ServiceNode: Sendable {
       if let last = candidacy.record(setup.voters), !mayFollow(last), leasedAt >= invitedUntil {
         return handOn(to: last.leader, now)
       }
+      // A drained node may have won the lease only because it was up first.
+      let undrained: [NodeName] = setup.databases.filter { !drainedMembers.contains($0) && $0 != triedSuccessor }
+      if isDraining, !setup.stopsWithLease, leasedAt >= invitedUntil, firstLeader != me,
+        let other = candidacy.alternative(to: me, among: undrained)
+      {
+        triedSuccessor = other
+        return handOn(to: other, now)
+      }
       if candidacy.newest?.leader != me { sites.isMakeshift = placedAfter == nil && firstLeader != me }
       if transfer?.after != candidacy.newest?.term { transfer = nil }
       if record.lossAccepted == record.term { standbys.forgetObjections() }

@@ -211,7 +211,7 @@ extension ServiceCoordinator {
     var answer = APIPauseAnswer(
       service: name, paused: isPaused, changed: true, pending: Unconfirmed.unreached(missing),
       unwritten: Unconfirmed.unwritten(missing))
-    if isPaused { try await waitForPause(name) }
+    if isPaused, missing.isEmpty { try await waitForPause(name) }
     answer.leaderless = isPaused && views.leader(of: name) == nil ? true : nil
     return answer
   }
@@ -219,9 +219,12 @@ extension ServiceCoordinator {
   /// The operator may restart the leader's database next.
   private func waitForPause(_ name: String) async throws {
     let deadline: Instant = Clock.monotonic + Self.changeLimit
-    while let leader: NodeName = views.leader(of: name), views[leader, name]?.isPaused == false,
-      Clock.monotonic < deadline
-    {
+    while let leader: NodeName = views.leader(of: name), views[leader, name]?.isPaused == false {
+      guard Clock.monotonic < deadline else {
+        throw Refusal(
+          .timedOut,
+          "\(name) is paused, but its leader \(leader) has not confirmed that yet (see afloat services \(name))")
+      }
       try await Task.sleep(for: Self.lookInterval)
     }
   }

@@ -105,8 +105,8 @@ extension ServiceCoordinator {
       let state: String = leader == node ? "will be" : "is"
       return Risk(
         .leaderLacks,
-        "\(node) \(state) the last synchronous replica of \(service.name): while it is off, no node can take over from the leader"
-          + (service.isAutomatic ? ". While it runs, it takes over despite the drain" : ""))
+        "\(node) \(state) the last synchronous replica of \(service.name): a failover needs a running one"
+          + (service.isAutomatic ? ", which then takes over despite its drain" : ""))
     }
   }
 

@@ -125,10 +125,12 @@ final class ServiceLane: @unchecked Sendable {
   }
 
   /// Ends nothing of the service itself: the process goes on, without clients.
-  func stop(isRemoved: Bool = false) {
+  /// - Parameter releases: no other service takes its database over.
+  func stop(isRemoved: Bool = false, releases: Bool = false) {
     queue.async { [self] in
       ask(ServiceWish(service: name))
-      if isRemoved { release() }
+      if releases { release() }
+      if isRemoved { tell(.removed) }
       isStopped = true
       leader = nil
     }
@@ -138,11 +140,11 @@ final class ServiceLane: @unchecked Sendable {
     var context: HookContext = HookContext(of: node)
     // The other members may have removed the service first, and the lease with it.
     context.isLeading = node.voter.record?.leader == node.me
-    tell(.removed)
     guard node.setup.databases.contains(node.me) else { return }
     hookQueue.async { [hooks, context, around, name] in
-      let result: HookResult = hooks.run(.release, context)
-      if !result.reason.isEmpty { around.record(result.eventKind, name, result.reason) }
+      let result: HookResult = hooks.release(context)
+      guard !result.reason.isEmpty else { return }
+      around.record(result.outcome == .done ? "service_notice" : "service_hook_failed", name, result.reason)
     }
   }
 
@@ -314,7 +316,7 @@ final class ServiceLane: @unchecked Sendable {
         noteFindings(hook, context, result)
         let report = hook == .check ? believed(result.report, after: Clock.monotonic - began) : result.report
         if let report, !isStopped { watchLeader(report) }
-        if hook == .check { hasCheckedInPause = context.isPaused }
+        if hook == .check { hasCheckedInPause = context.isPaused && result.report?.role == .leader }
         tell(.hookEnded(hook, result.outcome, report))
         // The next check is then due at once.
         if context.isPaused != node.isPaused { tell(.paused(node.isPaused)) }

@@ -3,10 +3,20 @@
 package import AgentKit
 internal import Control
 internal import Glibc
+internal import Logging
+internal import Services
+internal import Settings
 
 package enum ServicesFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
-    { context in
+    let clusters: [String] = start.configuration.services.filter { $0.kind == .postgresql }.map(\.cluster)
+    return { context in
+      // The service was removed while no agent ran.
+      for cluster in ManagedClusters.all where !clusters.contains(cluster) {
+        let answer: HookAnswer = PostgreSQLCommand.runApart(
+          "release", environment: ManagedClusters.environment(of: cluster))
+        if !answer.reason.isEmpty { context.logger.warning("\(answer.reason)") }
+      }
       guard let cluster = context.cluster else { return [ServiceRoutes(coordinator: nil, board: context.board)] }
       let coordinator = ServiceCoordinator(cluster, directory: context.stateDirectory) { service, members in
         LoggedHooks(
@@ -14,7 +24,7 @@ package enum ServicesFeature: Feature {
           logger: context.logger)
       }
       return [
-        DatabaseDeparture(coordinator: coordinator, context: context), coordinator,
+        FormerReplica(coordinator: coordinator, context: context), coordinator,
         PasswordController(coordinator: coordinator),
         ServiceRoutes(coordinator: coordinator, board: context.board),
       ]

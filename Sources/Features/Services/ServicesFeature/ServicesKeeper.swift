@@ -246,7 +246,10 @@ package final class ServicesKeeper: Sendable {
     guard state.isRunning else { return }
     let settings = state.settings
     for (name, lane) in state.lanes where !settings.services.contains(where: { $0.name == name }) {
-      lane.stop(isRemoved: true)
+      let isRenamed: Bool = settings.services.contains {
+        $0.kind == .postgresql && $0.cluster == state.made[name]?.cluster
+      }
+      lane.stop(isRemoved: true, releases: !isRenamed)
       state.lanes[name] = nil
       state.removed[name] = RemovedLane(lane: lane)
     }

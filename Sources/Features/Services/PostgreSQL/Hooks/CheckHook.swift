@@ -26,9 +26,9 @@ struct CheckHook {
     if !cluster.terms.isPaused { cluster.process.hastenShutdownOfReplica() }
     var report = try report()
     do throws(HookEnd) { try setStartMode(report) } catch { problems.append(error.reason) }
-    // At the first start, the roles of the machine on which `afloat init` ran count as its data.
+    // At the first start, even a role counts as data on the machine on which `afloat init` ran.
     if cluster.terms.isFounder, cluster.terms.firstTerm == nil, !report.holdsUserData, report.role != .none {
-      report.holdsUserData = (try? cluster.connect().holds(Self.hasRoles)) ?? true
+      report.holdsUserData = (try? cluster.connect().holds(Self.hasOwnObjects)) ?? true
     }
     if report.role == .stopped || (report.role == .follower && !report.isFit), let error = cluster.process.replayError {
       report.reason = error
@@ -45,15 +45,16 @@ struct CheckHook {
     return report
   }
 
-  private static let hasRoles: String = """
+  private static let hasOwnObjects: String = """
     exists(select from pg_authid where (oid >= 16384 or rolpassword is not null) and rolname <> '\(DebianCluster.role)')
+      or exists(select from pg_depend where objid >= 16384) or exists(select from pg_namespace where oid >= 16384)
     """
 
   private func setStartMode(_ report: CopyReport) throws(HookEnd) {
     let wasPaused: Bool = exchange(&cluster.session.wasPaused, with: cluster.terms.isPaused)
     guard cluster.isManaged, report.role == .leader || report.role == .follower else { return }
     guard cluster.terms.isPaused else { return try cluster.starts.keepStandby() }
-    if cluster.terms.isLeading { try cluster.starts.allowPrimary() }
+    if cluster.terms.hasLease { try cluster.starts.allowPrimary() }
     if !wasPaused, report.role == .follower { cluster.session.notify(cluster.starts.advice) }
   }
 
@@ -67,7 +68,7 @@ struct CheckHook {
   func report() throws(HookEnd) -> CopyReport {
     var report = try serverReport()
     if let history: History = report.history {
-      report.history = try corrected(history, isStreaming: report.isStreaming)
+      report.history = try corrected(history, sender: report.isStreaming ? cluster.session.sender : nil)
       if report.history == nil { (report.isFit, report.reason) = (false, Self.searchReason) }
     }
     report.hasOwnWrites =
@@ -79,28 +80,35 @@ struct CheckHook {
   /// The next check goes on with the search.
   private static let searchTime: TimeSpan = .milliseconds(500)
 
-  /// Nil while `ForkSearch` has no result. A stream follows a comparison with the leader, so it makes the search needless.
-  func corrected(_ history: History, isStreaming: Bool = false) throws(HookEnd) -> History? {
+  /// Nil while `ForkSearch` has no result. A stream from the last mark's own leader follows a comparison, and needs no search.
+  func corrected(_ history: History, sender: String? = nil) throws(HookEnd) -> History? {
     guard let place: Int = history.stretches.lastIndex(where: { $0.term != nil }),
-      history.stretches[place].term?.node != cluster.terms.node
+      let author: NodeName = history.stretches[place].term?.node, author != cluster.terms.node
     else { return history }
     let (mark, session) = (history.stretches[place], cluster.session)
     let stretch: Range<UInt64> = mark.start..<max(mark.start, min(history.end(of: place), history.applied))
     // These lines have the pid and the time of the start.
     let process: [String] = Array(Files.lines(of: "\(cluster.data)/postmaster.pid").prefix(3))
-    let records: WALRecords = WALRecords(cluster.wal, programs: cluster.programs)
-    var search: ForkSearch = ForkSearch(stretch: stretch, oldest: 0, result: ForkSearch.Result.none)
-    if !isStreaming {
-      let known = session.forkSearch.flatMap { $0.process == process && $0.mark == mark ? $0.search : nil }
-      search = known ?? ForkSearch(stretch: stretch, oldest: records.oldestPosition(before: history.applied))
+    let known = session.forkSearch.flatMap { $0.process == process && $0.mark == mark ? $0 : nil }
+    if known?.isTrusted == true || sender != nil && sender == cluster.terms.members[author] {
+      session.forkSearch = (
+        process, mark, ForkSearch(stretch: stretch, oldest: 0, result: ForkSearch.Result.none), true
+      )
+      return history
     }
+    let records: WALRecords = WALRecords(cluster.wal, programs: cluster.programs)
+    var search: ForkSearch =
+      known.flatMap { $0.search.stretch == stretch || $0.search.result != ForkSearch.Result.none ? $0.search : nil }
+      ?? ForkSearch(
+        stretch: stretch, oldest: records.oldestPosition(before: history.applied),
+        ranAsPrimary: cluster.runsAsPrimary || cluster.state.keepsWALForRewind)
     let deadline: Instant = Clock.monotonic + Self.searchTime
     while search.result == nil, Clock.monotonic < deadline {
       let part: Range<UInt64> = search.nextPart(segmentSize: cluster.wal.segmentSize)
       let (stops, heartbeats) = try records.stopsAndHeartbeats(in: part, mayBeEmpty: true)
       search.add(stops: stops, heartbeats: heartbeats, in: part)
     }
-    session.forkSearch = (process, mark, search)
+    session.forkSearch = (process, mark, search, false)
     return search.corrected(history)
   }
 
@@ -236,6 +244,7 @@ struct CheckHook {
     while true {
       let replay = try ReplayState(connection)
       var report = CopyReport(role: .follower, isStreaming: replay.sender != nil)
+      cluster.session.sender = replay.sender
       (report.isDetached, report.isDelayed) = (replay.isDetached, replay.delay != nil || fileThatForbidsWrites != nil)
       report.isAhead = !report.isStreaming && leaderPeer.map { cluster.isAhead(of: $0) } ?? false
       let waited = Clock.monotonic - began

@@ -194,7 +194,7 @@ extension CheckHook {
     }
     if let name = unreadableEntry {
       details.notes.append(
-        "the user postgres cannot read \(cluster.data)/\(name), so no replica can be rewound or copied from this server"
+        "the user postgres cannot read \(cluster.data)/\(name) as a file, so a rewind or copy from this server may fail"
       )
     }
     if cluster.settings["archive_library"] ?? "" != "",
@@ -234,7 +234,10 @@ extension CheckHook {
 
   /// Root often leaves a backup of a file there.
   private var unreadableEntry: String? {
-    Files.entries(of: cluster.data).sorted().first { access("\(cluster.data)/\($0)", R_OK) != 0 && errno == EACCES }
+    Files.entries(of: cluster.data).sorted().first { name in
+      let type: mode_t = (Files.status(of: "\(cluster.data)/\(name)")?.st_mode ?? 0) & S_IFMT
+      return [S_IFSOCK, S_IFIFO].contains(type) || access("\(cluster.data)/\(name)", R_OK) != 0 && errno == EACCES
+    }
   }
 
   private static let stallTime = TimeSpan.seconds(5)

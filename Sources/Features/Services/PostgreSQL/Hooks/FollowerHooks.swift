@@ -18,7 +18,7 @@ extension RoleHooks {
       try cluster.dataCopy.finishSwap()
       guard cluster.hasData else { throw .rebuild("there is no data in \(cluster.data)") }
       try cluster.settingsFiles.setSource(nil)
-      try cluster.process.yieldToSystemd()
+      try UnitRequest.yield.send()
       try cluster.process.startFollowing()
     }
     if isClosedStandby { return try followWhileClosed(peer) }
@@ -41,7 +41,7 @@ extension RoleHooks {
   private func compare(_ own: ServerState, with peer: Peer) throws(HookEnd) -> ServerState {
     let report = try cluster.checkHook.report()
     let replica = cluster.localReplica(report)
-    let remote = try cluster.connect(to: peer)
+    let remote = try peer.connect()
     let other = try ServerState(remote)
     guard own.identity == other.identity else {
       throw cluster.checkHook.holdsUserData

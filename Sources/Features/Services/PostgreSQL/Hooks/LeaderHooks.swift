@@ -121,7 +121,7 @@ struct RoleHooks {
       report.transfer = cluster.slots.slotTransfer
       return report
     }
-    try cluster.process.yieldToSystemd()
+    try UnitRequest.yield.send()
     try cluster.process.stop(inOrder: false)
     try cluster.settingsFiles.setSource(nil)
     try cluster.process.startFollowing()

@@ -16,11 +16,11 @@ extension DataCopy {
     if !isSwapping {
       if try catchUp(with: peer) { return }
       // A rewind that has failed because its leader went away can work with the next one.
-      let source = try ServerState(cluster.connect(to: peer))
+      let source = try ServerState(peer.connect())
       guard isMarkedLeader(source, peer) else { throw .tryAgain("\(peer.name) is no longer the leader") }
       copiedStart = source.start
-      let places = try placesOfCopy(from: cluster.connect(to: peer))
-      marks = try SavedMarks(cluster.connect(to: peer))
+      let places = try placesOfCopy(from: peer.connect())
+      marks = try SavedMarks(peer.connect())
       // This copy must acknowledge nothing more: its replacement would lack those writes.
       if cluster.postmaster != nil { try cluster.roles.demote() }
       do throws(HookEnd) {
@@ -35,7 +35,7 @@ extension DataCopy {
         try? cluster.remove(places.staging)
         throw error
       }
-      if marks != (try? SavedMarks(cluster.connect(to: peer))) { marks = nil }
+      if marks != (try? SavedMarks(peer.connect())) { marks = nil }
       // No server runs on the old data once the mark is there.
       try cluster.process.stop(inOrder: false)
       try beginSwap(from: peer.name)
@@ -53,7 +53,7 @@ extension DataCopy {
 
   /// True if the data here follows the leader without a new copy. False: it may be replaced, and its own WAL is kept.
   private func catchUp(with peer: Peer) throws(HookEnd) -> Bool {
-    let remote = try cluster.connect(to: peer)
+    let remote = try peer.connect()
     // The record is chosen while the leader is being promoted, and data is compared with a finished leader only.
     let deadline = Clock.monotonic + .seconds(5)
     while try !isMarkedLeader(ServerState(remote), peer) {
@@ -129,6 +129,6 @@ extension DataCopy {
     let isFree = """
       exists(select from pg_replication_slots where slot_name = '\(slot)' and not active and wal_status is distinct from 'lost')
       """
-    return try cluster.connect(to: peer).wait(until: isFree, within: .milliseconds(200)) ? ["--slot=\(slot)"] : []
+    return try peer.connect().wait(until: isFree, within: .milliseconds(200)) ? ["--slot=\(slot)"] : []
   }
 }

@@ -7,6 +7,14 @@ internal import Primitives
 
 extension DataCopy {
   var isTorn: Bool { cluster.state.phase != .intact }
+  /// After a downgrade, or without the state file, this file still keeps torn data from being started.
+  var tornMark: String { "\(cluster.configuration)/afloat.rewinding" }
+
+  func enter(_ phase: StoredState.Phase, rewoundFrom start: String? = nil) throws(HookEnd) {
+    if phase == .torn { _ = try? cluster.write(tornMark, "") }
+    if phase == .intact { unlink(tornMark) }
+    try cluster.stateFile.update { ($0.phase, $0.rewoundFrom) = (phase, start) }
+  }
 
   /// A rewind needs an orderly shutdown, which is worth a wait, because a new copy may take hours.
   private static let shutdownTimeout = TimeSpan.seconds(600)
@@ -18,8 +26,8 @@ extension DataCopy {
   /// `pg_rewind` has one exit status for all errors, so its messages tell which ones no later attempt can get past.
   private static let proofs: [String] = [
     "could not find previous WAL record", "could not read WAL record", "could not find common ancestor",
-    "wal_log_hints",
-    "could not open directory", "is of different type in source and target", "unexpected page modification",
+    "wal_log_hints", "could not open file", "could not stat file", "could not open directory",
+    "is of different type in source and target", "unexpected page modification",
   ]
   /// A failed attempt may have fetched gigabytes, so the pause after it is this many times as long as the attempt.
   private static let pauseFactor: Int64 = 3
@@ -52,48 +60,66 @@ extension DataCopy {
       throw .rebuild(RoleHooks.message(for: .tooOld, peer.name))
     }
     // These two obstacles show while the server still runs. Clients often use up a new leader's ordinary connections for a while.
-    let growth: RewindGrowth = try RewindGrowth(cluster, leader)
-    try checkRoom(growth.needs(copying: 0), for: "a rewind")
+    try checkRoom(forRewindFrom: leader)
     _ = try Connection(peer.ordinaryKeywords + [("connect_timeout", "10")])
     try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
     try checkpointOnLastTimeline()
-    try setAside(prepareOddFiles() + tlsFiles + ["postgresql.auto.conf"])
-    try checkRoom(growth.needs(copying: runRewind(from: peer, isDry: true)), for: "a rewind")
+    try setAside(tlsFiles + ["postgresql.auto.conf"])
+    try setAside(prepareOddFiles())
+    try runRewind(from: peer, isDry: true)
+    try checkRoom(forRewindFrom: peer.connect())
 
     var earlier = openSegments(before: fork)
     setLogsAside()
-    try cluster.stateFile.update { ($0.phase, $0.tornIdentity) = (.torn, ControlFile(in: cluster.data)?.identity) }
-    _ = try runRewind(from: peer, isDry: false)
+    try enter(.torn)
+    try runRewind(from: peer, isDry: false)
     try restore(&earlier)
     cluster.archive.forgetArchiveBacklog()
-    try cluster.stateFile.update { ($0.phase, $0.rewoundFrom, $0.hadLoneCommits) = (.replaying, start, false) }
+    try enter(.replaying, rewoundFrom: start)
     try replay(from: peer, comparedAt: start)
   }
 
-  /// Returns the number of bytes to copy. `pg_rewind` prints that before it changes the first file.
-  private func runRewind(from peer: Peer, isDry: Bool) throws(HookEnd) -> UInt64 {
+  /// Each file grows to the size of the leader's, and files that the leader lacks go only afterwards.
+  private func checkRoom(forRewindFrom leader: Connection) throws(HookEnd) {
+    let files: [[String?]]? = try? leader.ask(
+      """
+      with recursive files (path, size, isdir) as (select '.', 0::bigint, true union all
+        select path || '/' || name, file.size, file.isdir from (select path from files where isdir offset 0) directories,
+          pg_ls_dir(path, true, false) name, pg_stat_file(path || '/' || name, true) file
+        where name !~ '^pgsql_tmp|^pg_replslot$')
+      select path, size from files where not isdir
+      """)
+    var needs: [String: UInt64] = [:]
+    for row in files ?? [] {
+      let (path, size) = (cluster.data + (row[0] ?? "").dropFirst(), Int(row[1] ?? "") ?? 0)
+      var directory: String = Files.parent(of: path)
+      while directory != cluster.data, access(directory, W_OK) != 0 { directory = Files.parent(of: directory) }
+      needs[directory, default: 0] += UInt64(clamping: size - (Files.status(of: path)?.st_size ?? 0))
+    }
+    try checkRoom(
+      needs.filter { $0.value > 0 }.sorted { $0.value > $1.value }.map { ($0.key, $0.value) }, for: "a rewind")
+  }
+
+  private func runRewind(from peer: Peer, isDry: Bool) throws(HookEnd) {
     let arguments: [String] = [
       "--target-pgdata=\(cluster.data)", "--no-ensure-shutdown",
       "--source-server=\(cluster.access(to: peer, as: "afloat-copy")) \(Self.sourceOptions)", "--progress",
     ]
-    let result: Program.Result
-    do {
-      result = try Program.run(
+    let result: Program.Result = try retriable {
+      try Program.run(
         "\(cluster.programs)/pg_rewind", arguments: arguments + (isDry ? ["--dry-run"] : []), limit: 64 << 20,
         timeout: DebianCluster.longestTool)
-    } catch { throw .tryAgain("\(error)") }
+    }
     let lines: [Substring] = String(decoding: result.output, as: UTF8.self).split(whereSeparator: \.isNewline)
-    let plan: Substring? = lines.first { $0.contains("need to copy ") }
-    if plan == nil { try cluster.stateFile.update { $0.phase = .intact } }
+    // `pg_rewind` prints this before it changes the first file.
+    let hasPlan: Bool = lines.contains { $0.contains("need to copy ") }
+    if !hasPlan { try enter(.intact) }
     guard result.ending == .exited(0) else {
       let errors: String = lines.drop { !$0.contains("error: ") }.joined(separator: " ")
       let end: HookEnd = errors.isEmpty ? HookEnd(result, of: "pg_rewind") : .tryAgain(String(errors.prefix(600)))
       throw Self.proofs.contains { errors.contains($0) } ? .rebuild(end.reason) : end
     }
-    guard let mebibytes = plan?.split(separator: " ").lazy.compactMap({ UInt64($0) }).first else {
-      throw .rebuild("pg_rewind found nothing to do")
-    }
-    return mebibytes << 20
+    guard hasPlan else { throw .rebuild("pg_rewind found nothing to do") }
   }
 
   /// In PostgreSQL 15, `pg_rewind` takes the timeline from the last checkpoint, which may be older than the promotion.
@@ -144,9 +170,9 @@ extension DataCopy {
     try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
     try putBackOwnFiles()
     try cluster.settingsFiles.setSource(peer)
-    let deadline = Clock.monotonic + Self.replayTimeout
+    let (deadline, earlierStarts) = (Clock.monotonic + Self.replayTimeout, cluster.session.startCount)
     do throws(HookEnd) { try cluster.process.startFollowing() } catch {
-      guard cluster.postmaster != nil || cluster.process.startFailure != nil else { throw error }
+      guard cluster.session.startCount > earlierStarts else { throw error }
       repeat {
         guard cluster.postmaster != nil, Clock.monotonic < deadline else {
           throw .rebuild("the replica did not start after pg_rewind: \(cluster.process.replayError ?? error.reason)")
@@ -154,34 +180,7 @@ extension DataCopy {
         try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
       } while (try? cluster.process.waitForAnswer()) == nil
     }
-    try cluster.stateFile.update { ($0.phase, $0.rewoundFrom) = (.intact, nil) }
-  }
-}
-
-/// The space that a rewind takes. It copies all of the leader's WAL, and removes the files here only afterwards.
-private struct RewindGrowth {
-  private let data: String
-  private var others: [(directory: String, bytes: UInt64)]
-  /// The part of the copied bytes that does not go to the data directory's disk, or at least so much.
-  private var elsewhere: UInt64
-
-  init(_ cluster: DebianCluster, _ leader: Connection) throws(HookEnd) {
-    data = cluster.data
-    let files: [[String?]] = try leader.ask("select name, size from pg_ls_waldir()")
-    func sum(_ rows: [[String?]]) -> UInt64 { rows.reduce(0) { $0 + (UInt64($1[1] ?? "") ?? 0) } }
-    others = [(cluster.wal.path, sum(files.filter { !Files.exists("\(cluster.wal.path)/\($0[0] ?? "")") }))]
-    elsewhere = sum(files)
-    for row in try leader.ask("select spcname, pg_tablespace_location(oid) from pg_tablespace where oid >= 16384") {
-      guard let name: String = row[0], let location: String = row[1], location.hasPrefix("/") else { continue }
-      let used: UInt64 =
-        (try? cluster.runOnFiles("du", ["-sb", location + "/"])).flatMap { UInt64($0.prefix(while: \.isNumber)) } ?? 0
-      let bytes: UInt64 = max(cluster.dataCopy.size(of: name, leader), used) - used
-      others.append((location, bytes))
-      elsewhere += bytes
-    }
-  }
-
-  func needs(copying bytes: UInt64) -> [(directory: String, bytes: UInt64)] {
-    [(data, max(bytes, elsewhere) - elsewhere)] + others
+    try cluster.stateFile.update { $0.hadLoneCommits = false }
+    try enter(.intact)
   }
 }

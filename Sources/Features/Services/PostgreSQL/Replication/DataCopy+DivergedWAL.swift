@@ -34,13 +34,9 @@ extension DataCopy {
 
   /// The copy has its name only once it is whole and on the disk.
   func keepCopy(of path: String, as copy: String) throws(HookEnd) {
-    let needed = UInt64(Files.status(of: path)?.st_size ?? 0) + ServerProcess.leastRoom
-    guard Files.freeBytes(in: cluster.store) ?? .max >= needed else {
-      throw .notHere(
-        "\(cluster.store) has too little free space to back up this node's WAL, so the local data is left unchanged: "
-          + "free up space, or delete any old directories in \(cluster.store)/diverged"
-      )
-    }
+    try checkRoom(
+      [(Files.parent(of: copy), UInt64(Files.status(of: path)?.st_size ?? 0))], for: "a backup of this node's WAL",
+      or: ", or delete any old directories in \(cluster.store)/diverged")
     try cluster.runOnFiles("dd", ["if=\(path)", "of=\(copy).new", "bs=1M", "conv=fsync", "status=none"])
     try Files.move("\(copy).new", to: copy)
     try? Files.synchronizeDirectory(of: copy)

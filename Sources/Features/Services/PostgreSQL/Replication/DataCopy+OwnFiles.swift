@@ -1,5 +1,5 @@
 // A rewind and a new copy bring the leader's data directory. The node's own settings, certificates and logs outlast both, and so do
-// the files that `pg_rewind` would fail on. They wait outside the data directory meanwhile.
+// its links and sockets. They wait outside the data directory meanwhile.
 
 internal import Glibc
 internal import Kernel
@@ -15,7 +15,7 @@ extension DataCopy {
   private static let maximumLogCount = 4
 
   /// Each entry is named by its path below the data directory, in hexadecimal.
-  private var aside: String { "\(cluster.store)/own-files" }
+  var aside: String { "\(cluster.store)/own-files" }
 
   /// By their paths below the data directory.
   var tlsFiles: [String] { Self.tlsSettings.compactMap { pathBelowData(cluster.settings[$0.key] ?? $0.value) } }
@@ -26,25 +26,34 @@ extension DataCopy {
       || top.hasPrefix("pg_") && !["pg_log", "pg_stat_tmp"].contains(top) && !top.contains(".")
   }
 
-  /// `pg_rewind` handles only directories and regular files that it may write, and finds out too late. Returns those of the others
-  /// that are not PostgreSQL's, and makes the rest writable.
+  /// `pg_rewind` handles only directories and regular files that it may write, and finds out too late. This makes all of them
+  /// writable. Returns the links and special files that are not PostgreSQL's.
   func prepareOddFiles() throws(HookEnd) -> [String] {
-    let places: [String] = ["", "pg_wal/"] + Files.entries(of: "\(cluster.data)/pg_tblspc").map { "pg_tblspc/\($0)/" }
-    let isOdd: String = "( ! -type f ! -type d -o ! -writable -o ! -readable -o -type d ! -executable ) -prune -print0"
-    let found: String = try cluster.runOnFiles(
-      "find",
-      places.map { "\(cluster.data)/\($0)" } + ["-mindepth", "1"] + isOdd.split(separator: " ").map(String.init))
-    let names: [String] = Set(found.split(separator: "\0")).map { String($0.dropFirst(cluster.data.count + 1)) }
-    for path in names.filter(Self.isPostgreSQLs).map({ "\(cluster.data)/\($0)" }) {
-      guard let mode: mode_t = Files.status(of: path)?.st_mode else { continue }
-      switch mode & S_IFMT {
+    let places: [String] =
+      (["", "pg_wal/"] + Files.entries(of: "\(cluster.data)/pg_tblspc").map { "pg_tblspc/\($0)/" })
+      .map { "\(cluster.data)/\($0)" }.filter(Files.exists)
+    let search: String = """
+      -mindepth 1 -name lost+found -prune -o ( -uid \(geteuid()) ( -type d ! -perm -700 -o -type f ! -perm -600 ) \
+      -exec chmod u+rwX {} ; , ( ! -type f ! -type d -o ! -writable -o ! -readable ) -prune -print0 )
+      """
+    let found: String = try cluster.runOnFiles("find", places + search.split(separator: " ").map(String.init))
+    var others: [String] = []
+    for path in Set(found.split(separator: "\0").map(String.init)) {
+      let name: String = String(path.dropFirst(cluster.data.count + 1))
+      switch (Files.status(of: path)?.st_mode ?? 0) & S_IFMT {
+      case S_IFDIR:
+        if rmdir(path) != 0 {
+          throw .notHere("the user postgres cannot replace \(path): run chown -R postgres: \(path)")
+        }
+      case S_IFREG where Self.isPostgreSQLs(name) && access(path, R_OK) == 0: try keepCopy(of: path, as: path)
+      // `pg_rewind` fetches a missing file whole, or would have removed it.
+      case S_IFREG: unlink(path)
+      case _ where !Self.isPostgreSQLs(name): others.append(name)
       case S_IFLNK: break
-      case S_IFDIR: chmod(path, mode | 0o700)
-      case S_IFREG: if chmod(path, mode | 0o600) != 0 { try keepCopy(of: path, as: path) }
       default: unlink(path)
       }
     }
-    return names.filter { !Self.isPostgreSQLs($0) }
+    return others
   }
 
   /// A file that waits already is the node's own, and the one in its place is the leader's.
@@ -52,10 +61,7 @@ extension DataCopy {
     try Files.makeOwnDirectory(aside)
     for name in Set(names).sorted() {
       let (path, kept) = ("\(cluster.data)/\(name)", "\(aside)/\(Array(name.utf8).hexadecimal)")
-      guard let status: stat = Files.status(of: path), Files.status(of: kept) == nil else { continue }
-      do throws(HookEnd) { try moveAcrossDisks(path, to: kept) } catch {
-        throw status.st_mode & S_IFMT == S_IFDIR ? .rebuild("the user postgres cannot move \(path)") : error
-      }
+      if Files.status(of: path) != nil, Files.status(of: kept) == nil { try moveAcrossDisks(path, to: kept) }
     }
   }
 
@@ -102,23 +108,16 @@ extension DataCopy {
       try Files.makeOwnDirectory(parent)
       try cluster.remove(
         Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
-      try checkRoom(forLogs: "\(cluster.data)/\(name)", in: parent)
+      if Files.status(of: cluster.data)?.st_dev != Files.status(of: parent)?.st_dev {
+        // On another disk they may take a quarter of the free space.
+        let used = try cluster.runOnFiles("du", ["-sb", "\(cluster.data)/\(name)"]).prefix(while: \.isNumber)
+        try checkRoom([(parent, 4 * (UInt64(used) ?? 0))], for: "saving them")
+      }
       try cluster.runOnFiles("mv", ["--no-target-directory", "--", "\(cluster.data)/\(name)", kept])
       cluster.session.notify("moved PostgreSQL's old log files to \(kept)")
     } catch {
       try? cluster.remove([kept])
       cluster.session.notify("could not save PostgreSQL's old log files before replacing the data: \(error.reason)")
-    }
-  }
-
-  /// On another disk they may take a quarter of the free room.
-  private func checkRoom(forLogs logs: String, in directory: String) throws(HookEnd) {
-    guard Files.status(of: logs)?.st_dev != Files.status(of: directory)?.st_dev else { return }
-    let size = Files.entries(of: logs).reduce(UInt64(0)) {
-      $0 + UInt64(clamping: Files.status(of: "\(logs)/\($1)")?.st_size ?? 0)
-    }
-    guard size <= (Files.freeBytes(in: directory) ?? 0) / 4 else {
-      throw .notHere("\(directory) has too little free space")
     }
   }
 

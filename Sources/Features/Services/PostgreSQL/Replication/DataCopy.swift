@@ -72,12 +72,13 @@ struct DataCopy {
     }
     places.staging = needs.map { "\($0.directory)/\(Self.staged)" }
     try cluster.remove(places.staging)
-    try checkRoom(needs, for: "a rebuild", or: ", or delete this replica's old data")
+    try Files.makeOwnDirectory(cluster.store)
+    try checkRoom(needs + [(cluster.store, 0)], for: "a rebuild", or: ", or delete this replica's old data")
     return places
   }
 
   /// 0 where the leader does not tell.
-  func size(of tablespace: String, _ leader: Connection) -> UInt64 {
+  private func size(of tablespace: String, _ leader: Connection) -> UInt64 {
     let name = tablespace.unicodeScalars.map { $0 == "'" ? "''" : String($0) }.joined()
     return (try? leader.row("select pg_tablespace_size('\(name)')")).flatMap { UInt64($0[0]) } ?? 0
   }
@@ -87,7 +88,7 @@ struct DataCopy {
     Files.entries(of: location).filter { $0.hasPrefix("PG_\(cluster.terms.version)_") }.map { "\(location)/\($0)" }
   }
 
-  func tablespaceLinks(in directory: String) -> [(link: String, target: String)] {
+  private func tablespaceLinks(in directory: String) -> [(link: String, target: String)] {
     Files.entries(of: "\(directory)/pg_tblspc").compactMap { name in
       Files.linkTarget(of: "\(directory)/pg_tblspc/\(name)").map { ("\(directory)/pg_tblspc/\(name)", $0) }
     }
@@ -145,9 +146,9 @@ struct DataCopy {
 
   func beginSwap(from leader: NodeName) throws(HookEnd) {
     let isSame: Bool = ControlFile(in: cluster.data)?.identity == ControlFile(in: newData)?.identity
-    do throws(HookEnd) { try setAside(tlsFiles + (isSame ? ["postgresql.auto.conf"] : [])) } catch {
-      cluster.session.notify("the leader's settings and TLS files may replace the local ones: \(error.reason)")
-    }
+    try setAside(tlsFiles + (isSame ? ["postgresql.auto.conf"] : []))
+    // An odd directory would keep the old data from being removed.
+    _ = try prepareOddFiles()
     setLogsAside()
     try cluster.write(swapMark, "\(leader)\n")
   }
@@ -179,9 +180,8 @@ struct DataCopy {
       try cluster.remove(["\(newData)/pg_wal"])
     }
     try moveUp(into: cluster.data, except: attachments)
-    try cluster.stateFile.update {
-      ($0.phase, $0.rewoundFrom, $0.leadersSlots, $0.hadLoneCommits) = (.intact, nil, [], false)
-    }
+    try cluster.stateFile.update { ($0.leadersSlots, $0.hadLoneCommits) = ([], false) }
+    try enter(.intact)
     try cluster.remove([swapMark])
     try cluster.remove([movingMark])
   }
@@ -192,9 +192,7 @@ struct DataCopy {
 
   private func content(of directory: String) throws(HookEnd) -> [String] {
     // A copy also has what its leader's own replacement may have left behind.
-    do { return try Files.names(in: directory).filter { !$0.hasPrefix("afloat.") && $0 != "lost+found" } } catch {
-      throw .tryAgain("\(error)")
-    }
+    try retriable { try Files.names(in: directory) }.filter { !$0.hasPrefix("afloat.") && $0 != "lost+found" }
   }
 
   private func removeOldData() throws(HookEnd) {

@@ -16,13 +16,17 @@ package struct ForkSearch {
   private static let checkpointLength: UInt64 = 200
 
   package private(set) var result: Result?
-  private let stretch: Range<UInt64>
+  let stretch: Range<UInt64>
+  private let ranAsPrimary: Bool
   private let oldest: UInt64
   private var cursor: UInt64
   private var firstStop: UInt64?
 
-  /// - Parameter oldest: the WAL before this position is gone.
-  package init(stretch: Range<UInt64>, oldest: UInt64, result: Result? = nil) {
+  /// - Parameters:
+  ///   - oldest: the WAL before this position is gone.
+  ///   - ranAsPrimary: a checkpoint at the very end is the server's own then.
+  package init(stretch: Range<UInt64>, oldest: UInt64, ranAsPrimary: Bool = false, result: Result? = nil) {
+    self.ranAsPrimary = ranAsPrimary
     (self.stretch, self.oldest, cursor) = (stretch, oldest, stretch.upperBound)
     self.result = stretch.isEmpty ? Result.none : result
   }
@@ -38,7 +42,9 @@ package struct ForkSearch {
     firstStop = stops.first { $0 > heartbeats.last ?? 0 } ?? firstStop
     cursor = part.lowerBound
     if !heartbeats.isEmpty || cursor <= stretch.lowerBound {
-      result = firstStop.flatMap { $0 + Self.checkpointLength < stretch.upperBound ? .at($0) : nil } ?? Result.none
+      result =
+        firstStop.flatMap { ranAsPrimary || $0 + Self.checkpointLength < stretch.upperBound ? .at($0) : nil }
+        ?? Result.none
     } else if cursor <= oldest {
       result = .unknown
     }

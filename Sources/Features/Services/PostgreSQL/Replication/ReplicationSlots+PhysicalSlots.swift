@@ -55,7 +55,7 @@ extension ReplicationSlots {
     else { return }
     try cluster.stateFile.update { $0.formerSlot = nil }
     for member in cluster.terms.members.keys where member != cluster.terms.node {
-      guard let remote = try? cluster.connect(to: cluster.peer(member.text)), drop(slot: name, remote) else { continue }
+      guard let remote = try? cluster.peer(member.text).connect(), drop(slot: name, remote) else { continue }
       cluster.session.notify(
         "dropped the slot \(name) on \(member): this replica now uses Afloat's own replication slot")
     }

@@ -109,7 +109,7 @@ extension RoleHooks {
     try cluster.settingsFiles.setSource(nil)
     if let receiver { kill(receiver, SIGTERM) }
     guard let position = closedPosition else { throw .tryAgain("PostgreSQL is still replaying its WAL") }
-    let remote = try cluster.connect(to: peer)
+    let remote = try peer.connect()
     let other = try ServerState(remote)
     // With a source it would have no position, and a candidate needs that.
     guard other.isLeader else { throw .tryAgain("\(peer.name) is not the leader yet") }

@@ -105,6 +105,7 @@ extension DebianCluster {
     throws(HookEnd)
   {
     session.knowsNames[peer.name] = state.knowsNames
+    session.forkSearch?.isTrusted = false
     try session.permit.grant(StreamPermit.File(self), of: terms.node, at: peer, start: state.start, within: limit)
   }
 
@@ -112,7 +113,7 @@ extension DebianCluster {
   func permitStream(from peer: Peer, comparedAt start: String, within limit: TimeSpan = StreamPermit.usualLimit)
     throws(HookEnd)
   {
-    let state: ServerState = try ServerState(connect(to: peer))
+    let state: ServerState = try ServerState(peer.connect())
     guard state.start == start else { throw .tryAgain("PostgreSQL on \(peer.name) has restarted") }
     try permitStream(from: peer, state, within: limit)
   }

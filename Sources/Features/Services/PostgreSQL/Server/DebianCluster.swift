@@ -146,8 +146,6 @@ struct DebianCluster {
     terms.requiresTLS ?? AccessRules((try? Files.read(settingsFiles.accessFile)) ?? []).requiresTLS
   }
 
-  func connect(to peer: Peer) throws(HookEnd) -> Connection { try peer.connect() }
-
   /// A connection string for PostgreSQL's own programs, which call themselves `name` there.
   func access(to peer: Peer, as name: String, passwords: String? = nil) -> String {
     (peer.keywords + [("passfile", passwords ?? passwordFile), ("application_name", name), ("connect_timeout", "2")])
@@ -187,10 +185,7 @@ struct DebianCluster {
   static func run(_ path: String, _ arguments: [String], within limit: TimeSpan, as name: String? = nil) throws(HookEnd)
     -> String
   {
-    let result: Program.Result
-    do { result = try Program.run(path, arguments: arguments, limit: 1 << 20, timeout: limit) } catch {
-      throw .tryAgain("\(error)")
-    }
+    let result = try retriable { try Program.run(path, arguments: arguments, limit: 1 << 20, timeout: limit) }
     if result.ending == .exited(0) { return String(decoding: result.output, as: UTF8.self) }
     throw HookEnd(result, of: name ?? "\(path) \(arguments.first ?? "")")
   }

@@ -33,12 +33,12 @@ extension Files {
 
   static func makeOwnDirectory(_ path: String) throws(HookEnd) {
     guard !exists(path) else { return }
-    do { try makeDirectories(path, mode: 0o700) } catch { throw .tryAgain("\(error)") }
+    try retriable { try makeDirectories(path, mode: 0o700) }
     try? synchronizeDirectory(of: path)
   }
 
   static func move(_ path: String, to other: String) throws(HookEnd) {
-    do { try rename(path, to: other) } catch { throw .tryAgain("\(error)") }
+    try retriable { try rename(path, to: other) }
   }
 
   /// None if the file cannot be read.

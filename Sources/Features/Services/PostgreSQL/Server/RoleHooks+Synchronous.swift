@@ -44,7 +44,7 @@ extension RoleHooks {
       return try cluster.settingsFiles.enforce(only: [Self.listName])
     }
     guard let names = cluster.session.acknowledging ?? pinned, cluster.state.ownsSynchronousList else { return false }
-    do { try Files.makeDirectories(Files.parent(of: syncFile), mode: 0o755) } catch { throw .tryAgain("\(error)") }
+    try retriable { try Files.makeDirectories(Files.parent(of: syncFile), mode: 0o755) }
     try setAcknowledging(names, isKnown: true)
     return true
   }
@@ -59,11 +59,11 @@ extension RoleHooks {
 
   /// A replica takes another name when its own agent or its leader's is upgraded or downgraded.
   func updateNames(of streams: [ReplicaNames.Stream]) throws(HookEnd) {
-    guard let present: String = synchronousList, present != Self.nobody else { return }
+    guard let present: String = synchronousList else { return }
     let count: Int = present.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
     let replicas: [NodeName] = cluster.names.replicas(in: present)
     // A list with a former member stays until the next `sync`.
-    guard count > 0, cluster.names.knowsAll(in: present) else { return }
+    guard !replicas.isEmpty, cluster.names.knowsAll(in: present) else { return }
     let wanted: String = cluster.names.list(count, of: replicas, streams: streams, replacing: present)
     guard wanted != present else { return }
     try setAcknowledging(wanted, isKnown: commitsWait)

@@ -30,31 +30,8 @@ struct ServerProcess {
   /// In the role that the data directory asks for.
   func start() throws(HookEnd) {
     try UnitRequest.start.send()
+    cluster.session.startCount += 1
     try waitForAnswer()
-  }
-
-  /// Afloat replaces systemd's stop or start after this time, and a start without a server process after the shorter one.
-  private static let jobTimeout = TimeSpan.seconds(10)
-  private static let launchTimeout = TimeSpan.seconds(3)
-  /// Below `demote_timeout`. The next hook continues the wait.
-  private static let jobWaitPerHook = TimeSpan.seconds(3)
-
-  /// Lets `systemctl restart` or `start` finish, which would fail if we killed its server. Throws if it has waited, because the
-  /// next check must find out the server's role.
-  func yieldToSystemd() throws(HookEnd) {
-    let deadline = Clock.monotonic + Self.jobWaitPerHook
-    var hasWaited: Bool = false
-    while Clock.monotonic < deadline {
-      let job: [Substring] = try UnitRequest.job.send().split(separator: " ")
-      let limit = job.first == "start" && cluster.postmaster == nil ? Self.launchTimeout : Self.jobTimeout
-      guard let age: Int64 = job.last.flatMap({ Int64($0) }), age < limit.milliseconds else {
-        if hasWaited { break }
-        return
-      }
-      hasWaited = true
-      Threads.sleep(.milliseconds(100))
-    }
-    throw .tryAgain("systemd is starting PostgreSQL")
   }
 
   /// - Parameter orClosed: it is enough that a standby has replayed all its WAL.
@@ -84,7 +61,7 @@ struct ServerProcess {
   }
 
   /// The server's last complaints, once systemd has given up its unit.
-  var startFailure: String? {
+  private var startFailure: String? {
     guard let journal: String = try? UnitRequest.failure.send() else { return nil }
     let complaints = journal.split(separator: "\n").filter { line in
       !line.contains("starting up")
@@ -135,7 +112,7 @@ struct ServerProcess {
   private func killLeftovers() throws(HookEnd) {
     let deadline = Clock.monotonic + .seconds(2)
     while true {
-      let left = processes
+      let left = processes + [cluster.postmaster].compactMap(\.self)
       if left.isEmpty { return }
       for pid in left { kill(pid, SIGKILL) }
       guard Clock.monotonic < deadline else {

@@ -8,7 +8,9 @@ struct ServerSettings {
     var value: String
     var file: String
 
-    var isAfloats: Bool { file.split(separator: "/").last?.hasPrefix("afloat") ?? false }
+    var isAfloats: Bool {
+      file.split(separator: "/").last.map { $0.hasPrefix("afloat") || $0 == "zz-afloat.conf" } ?? false
+    }
   }
 
   /// PostgreSQL refuses deeper includes too.

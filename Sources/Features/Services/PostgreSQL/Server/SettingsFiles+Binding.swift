@@ -1,5 +1,5 @@
 // Afloat's binding settings win over every file of the operator, because postgresql.auto.conf repeats them where necessary. That file
-// also gets the temporary settings of a standby: the leader's limits, and no `restore_command`.
+// also gets the leader's limits while a standby needs them.
 
 internal import Glibc
 internal import Kernel
@@ -32,6 +32,8 @@ extension SettingsFiles {
   /// It names its author, because a backup may carry it to another node.
   private static let noRestore = "false # set by Afloat"
 
+  /// It sorts behind the operator's files. In postgresql.auto.conf, every backup would carry the line.
+  private var hidingFile: String { "\(cluster.configuration)/conf.d/zz-afloat.conf" }
   var hidesRestoreCommand: Bool { cluster.settings["restore_command"] == Self.noRestore }
   var hasRaisedLimits: Bool { Self.limits.contains { cluster.state.temporarySettings[$0.name] != nil } }
 
@@ -59,7 +61,8 @@ extension SettingsFiles {
 
   private static func isBinding(_ entry: ServerSettings.Entry) -> Bool {
     guard entry.isAfloats, !entry.file.hasSuffix("-settings.conf") else { return false }
-    return isPermanent(entry.name) || entry.file.hasSuffix("-slots.conf") || entry.value == WALArchive.keepAll
+    return isPermanent(entry.name) || entry.file.hasSuffix("-slots.conf")
+      || [WALArchive.keepAll, noRestore].contains(entry.value)
   }
 
   /// Rewrites postgresql.auto.conf. True if it has changed; the server has then been told.
@@ -72,15 +75,20 @@ extension SettingsFiles {
   func enforce(only: Set<String>? = nil, limits: [String: Int]? = nil, hidesArchive: Bool? = nil) throws(HookEnd)
     -> Bool
   {
-    guard cluster.hasData, !cluster.dataCopy.isSwapping else { return false }
+    guard cluster.hasData, !cluster.dataCopy.isSwapping, cluster.state.phase != .torn else { return false }
+    var hasChanged: Bool = false
+    // Older releases hid the archive in postgresql.auto.conf alone.
+    if hidesArchive ?? (hidesRestoreCommand && !cluster.session.hasEnforced), restoreCommand != nil {
+      hasChanged = try cluster.write(hidingFile, ServerSettings.line("restore_command", Self.noRestore), mode: 0o644)
+    } else if hidesArchive != nil {
+      hasChanged = unlink(hidingFile) == 0
+    }
+    cluster.session.hasEnforced = true
     func isMeant(_ name: String) -> Bool { only?.contains(name) ?? true }
     var files: ServerSettings = ServerSettings()
     files.read("\(cluster.configuration)/postgresql.conf")
     var wanted: [String: String] = files.entries.filter(Self.isBinding).reduce(into: [:]) { $0[$1.name] = $1.value }
-    let before: [ArraySlice<UInt8>]
-    do { before = (try Files.readIfThere(automaticFile) ?? []).split(separator: 10) } catch {
-      throw .tryAgain("\(error)")
-    }
+    let before: [ArraySlice<UInt8>] = try retriable { try Files.readIfThere(automaticFile) ?? [] }.split(separator: 10)
     var lines = before.map { (bytes: $0, setting: ServerSettings.setting(in: $0)) }
 
     let earlier: [String: String] = cluster.state.temporarySettings
@@ -101,10 +109,6 @@ extension SettingsFiles {
     for (name, _, usual) in Self.limits {
       let own: Int = (pinned(name) ?? files[name]).flatMap { Int($0) } ?? usual
       if let least: Int = limits?[name], least > own { wanted[name] = "\(least)" }
-    }
-    let isHidden: Bool = before.contains { ServerSettings.setting(in: $0)?.value == Self.noRestore }
-    if hidesArchive ?? isHidden, pinned("restore_command") ?? files["restore_command"] ?? "" != "" {
-      wanted["restore_command"] = Self.noRestore
     }
 
     let added: [(key: String, value: String)] = wanted.filter { name, value in
@@ -128,8 +132,8 @@ extension SettingsFiles {
         "removed \(leftovers.sorted().joined(separator: ", ")) from \(automaticFile), to keep replication and failover working"
       )
     }
-    if after != before { reload() }
-    return after != before
+    if hasChanged || after != before { reload() }
+    return hasChanged || after != before
   }
 
   /// A promotion does not wait longer for the archive. After an accepted loss a later timeline is likely, and nobody is in a hurry.

@@ -34,7 +34,12 @@ struct SettingsFiles {
   /// Writes everything but who leads, and tells a running server. Debian must not start the server at boot: it may be an old leader.
   func prepare() throws(HookEnd) {
     try cluster.dataCopy.putBackOwnFiles()
-    if !cluster.isManaged { try cluster.slots.noteFormerSlot() }
+    if !cluster.isManaged {
+      guard !Files.exists("\(cluster.data)/patroni.dynamic.json") || Processes.find(["patroni"]).isEmpty else {
+        throw .notHere("Patroni still manages PostgreSQL here: run systemctl disable --now for its unit")
+      }
+      try cluster.slots.noteFormerSlot()
+    }
     try cluster.write("\(cluster.configuration)/start.conf", "manual\n", mode: 0o644)
     try cluster.write(
       cluster.passwordFile, "*:*:*:\(DebianCluster.role):\(cluster.terms.secret)\n")

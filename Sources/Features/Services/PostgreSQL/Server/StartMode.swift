@@ -43,17 +43,15 @@ struct StartMode {
   }
 
   func removeSignal() throws(HookEnd) {
-    do throws(SystemError) {
-      if Files.exists(cluster.standbySignal) { try Files.remove(cluster.standbySignal) }
-      try Files.synchronizeDirectory(of: cluster.standbySignal)
-    } catch { throw .tryAgain("\(error)") }
+    if Files.exists(cluster.standbySignal) { try retriable { try Files.remove(cluster.standbySignal) } }
+    try retriable { try Files.synchronizeDirectory(of: cluster.standbySignal) }
   }
 
   var advice: String {
     Files.exists(cluster.standbySignal)
-      ? "PostgreSQL starts as a standby on this node. To promote it without Afloat, stop the agent, run pg_ctlcluster "
+      ? "PostgreSQL \(cluster.terms.version)/\(cluster.terms.cluster) starts as a standby on this node. To promote it without Afloat, stop the agent, run pg_ctlcluster "
         + "\(cluster.terms.version) \(cluster.terms.cluster) promote, and set synchronous_standby_names to '' with ALTER SYSTEM"
-      : "PostgreSQL starts as a primary on this node"
+      : "PostgreSQL \(cluster.terms.version)/\(cluster.terms.cluster) starts as a primary on this node"
   }
 
   /// The hook `release`: the service or the package is being removed.
@@ -67,7 +65,8 @@ struct StartMode {
   /// The hook `halt`: the agent stops for good. Another node may lead soon, and would discard further writes here.
   func halt() throws(HookEnd) -> String {
     guard cluster.isManaged, cluster.runsAsPrimary, let postmaster: Int32 = cluster.postmaster else { return "" }
-    guard !cluster.terms.isPaused else {
+    // A paused leader has no such file.
+    guard Files.exists(cluster.standbySignal) else {
       try noteUnwatchedPrimary()
       return ""
     }

@@ -4,14 +4,12 @@ internal import Glibc
 internal import Kernel
 
 extension StateFile {
-  /// Markers that appear later are from a downgrade, and so are newer than the state file.
+  /// A marker that is newer than the state file shows that an older release has run since. The markers then replace the state.
   package func migrateMarkers(from configuration: String) throws(HookEnd) {
-    var state: StoredState = value
+    var state: StoredState = StoredState()
     var found: [String] = []
-    // Markers in a directory of root cannot be removed, so they count only once.
-    let skipsConfiguration: Bool = exists && access(configuration, W_OK) != 0
     func take(_ path: String, _ change: ([String]) -> Void) {
-      guard Files.exists(path), !skipsConfiguration || !path.hasPrefix(configuration) else { return }
+      guard Files.exists(path) else { return }
       found.append(path)
       change(Files.lines(of: path))
     }
@@ -29,7 +27,7 @@ extension StateFile {
     take("\(configuration)/afloat.members") { state.knownAddresses = $0 }
     take("\(configuration)/afloat.rotated") { state.passwordKey = $0.first }
     take("\(configuration)/afloat.slots") { state.leadersSlots = $0 }
-    // The WAL itself shows these two facts.
+    // The search of the WAL replaces these two.
     take("\(configuration)/afloat.primary") { _ in }
     take("\(configuration)/afloat.restarted") { _ in }
     take("\(directory)/own-slots") { state.ownSlots = $0 }
@@ -41,7 +39,14 @@ extension StateFile {
     take("\(directory)/leader") {
       (state.unarchivedSegment, state.expectedSlots) = ($0.first.flatMap { Segment($0)?.name }, Array($0.dropFirst()))
     }
-    try update { $0 = state }
-    for path in found { unlink(path) }
+    func time(_ path: String) -> (Int, Int) {
+      Files.status(of: path).map { ($0.st_mtim.tv_sec, $0.st_mtim.tv_nsec) } ?? (.min, 0)
+    }
+    if found.contains(where: { time($0) > time(path) }) {
+      // Torn data must stay torn, also if the disk is full.
+      value = state
+      try save(state)
+    }
+    for marker in found where value.phase == .intact || !marker.hasSuffix(".rewinding") { unlink(marker) }
   }
 }

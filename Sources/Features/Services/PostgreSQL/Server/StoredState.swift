@@ -15,8 +15,6 @@ package struct StoredState: Codable, Equatable {
 
   package var format: Int = 1
   package var phase: Phase = .intact
-  /// The system identifier of the data at the last rewind.
-  package var tornIdentity: String?
   package var rewoundFrom: String?
   /// `pg_rewind` reads back to the last checkpoint before the fork, and a deposed leader's next checkpoint would remove that WAL.
   package var keepsWALForRewind: Bool = false
@@ -54,33 +52,33 @@ package struct StoredState: Codable, Equatable {
 }
 
 package final class StateFile {
+  private struct Header: Decodable { var format: Int }
+
   /// The file is padded to a multiple of this size, so a full disk still has room to overwrite it.
   private static let blockSize: Int = 4_096
   private static let maximumSize: Int = 1 << 20
 
   package let directory: String
-  package private(set) var value: StoredState = StoredState()
+  package internal(set) var value: StoredState = StoredState()
   /// The reason why the file is unusable. It is then never overwritten.
   package private(set) var error: String?
   private var loaded: [UInt8]?
-  private var path: String { "\(directory)/state.json" }
+  var path: String { "\(directory)/state.json" }
 
   package init(in directory: String) { self.directory = directory }
-
-  var exists: Bool { loaded != nil }
 
   /// A hook that an operator runs by hand changes the file too.
   package func load() {
     do {
       let bytes: [UInt8]? = try Files.readIfThere(path, limit: Self.maximumSize)
       guard bytes != loaded || error != nil else { return }
-      let state: StoredState = try bytes.map { try JSONDecoder().decode(StoredState.self, from: Data($0)) } ?? .init()
-      guard state.format == 1 else { return error = "\(path) is from a newer release of Afloat: install that release" }
-      (value, loaded, error) = (state, bytes, nil)
+      guard try bytes.map({ try JSONDecoder().decode(Header.self, from: Data($0)).format }) ?? 1 == 1 else {
+        return error = "\(path) is from a newer release of Afloat: install that release"
+      }
+      value = try bytes.map { try JSONDecoder().decode(StoredState.self, from: Data($0)) } ?? StoredState()
+      (loaded, error) = (bytes, nil)
     } catch {
-      self.error =
-        "\(path) is \(error is SystemError ? "unreadable" : "corrupt"): remove it, and if a rewind was running here, "
-        + "run afloat service NAME reinit NODE"
+      self.error = "\(path) is \(error is SystemError ? "unreadable" : "corrupt"): remove it"
     }
   }
 
@@ -88,13 +86,14 @@ package final class StateFile {
   package func update(_ change: (inout StoredState) -> Void) throws(HookEnd) {
     var next: StoredState = value
     change(&next)
-    guard next != value else { return }
+    if next != value { try save(next) }
+  }
+
+  func save(_ next: StoredState) throws(HookEnd) {
     if let error { throw .notHere(error) }
     let encoder: JSONEncoder = JSONEncoder()
     encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-    guard var bytes: [UInt8] = (try? encoder.encode(next)).map(Array.init) else {
-      throw .tryAgain("cannot encode \(path)")
-    }
+    var bytes: [UInt8] = Array(try retriable { try encoder.encode(next) })
     bytes += repeatElement(UInt8(ascii: " "), count: Self.blockSize - 1 - bytes.count % Self.blockSize) + [10]
     try Files.makeOwnDirectory(directory)
     try Files.update(path, with: bytes, mode: 0o600)

@@ -8,8 +8,8 @@ internal import Services
 package enum UnitRequest: String {
   /// Ends whatever is left of Debian's unit, and starts it without waiting.
   case start
-  /// Prints the type of the unit's pending start or restart job, and the milliseconds since the unit's last change.
-  case job
+  /// Fails while somebody else starts or restarts the unit.
+  case yield
   /// Prints the unit's last lines in the journal. It fails unless the unit has failed.
   case failure
   /// Fails while dpkg installs PostgreSQL.

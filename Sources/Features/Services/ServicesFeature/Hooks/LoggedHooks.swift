@@ -19,6 +19,6 @@ struct LoggedHooks: ServiceHooks {
     return result
   }
 
-  func run(_ hook: FinalHook, _ context: HookContext) -> HookResult { hooks.run(hook, context) }
+  func release(_ context: HookContext) -> HookResult { hooks.release(context) }
   func interrupt() { hooks.interrupt() }
 }

@@ -16,7 +16,7 @@ struct PostgreSQLUnit {
     do throws(HookEnd) {
       switch request {
       case .start: try start()
-      case .job: return HookAnswer(status: 0, output: job)
+      case .yield: try yieldToSystemd()
       case .failure:
         try Self.run("systemctl", ["is-failed", name])
         let journal: String? = try? Self.run("journalctl", ["--unit=\(name)", "--lines=20", "--output=cat"])
@@ -30,19 +30,34 @@ struct PostgreSQLUnit {
   private func start() throws(HookEnd) {
     // Debian's unit waits for ever for a server that did not start.
     for words in [["kill", "--signal=KILL"], ["stop"], ["reset-failed"]] {
-      _ = try? Self.run("systemctl", words + [name])
+      _ = try? Self.run("systemctl", words + [name], within: .seconds(5))
     }
     // An operator who stops both units is about to work on the files.
     if Self.property("ActiveState", of: "afloat.service") == "deactivating" { throw .tryAgain("the agent is stopping") }
-    try Self.run("systemctl", ["start", "--no-block", name])
+    try Self.run("systemctl", ["start", "--no-block", name], within: .seconds(5))
+  }
+
+  /// Afloat replaces systemd's stop after this time, and its start after the shorter one. A standby that runs is left alone anyway.
+  private static let jobTimeout: TimeSpan = .seconds(10)
+  private static let launchTimeout: TimeSpan = .seconds(3)
+  /// Below `demote_timeout`. The next hook continues the wait.
+  private static let jobWaitPerHook: TimeSpan = .seconds(2)
+
+  /// Lets an operator's `systemctl restart` or `start` finish. Throws if it has waited, because the server's role is then unknown.
+  private func yieldToSystemd() throws(HookEnd) {
+    guard isStarting else { return }
+    let deadline: Instant = Clock.monotonic + Self.jobWaitPerHook
+    repeat { Threads.sleep(.milliseconds(100)) } while Clock.monotonic < deadline && isStarting
+    throw .tryAgain("systemd is starting PostgreSQL")
   }
 
   /// A `restart` turns into a `start` once the server has stopped.
-  private var job: String {
+  private var isStarting: Bool {
     guard let job: Substring = Self.pendingJob(of: name), job != "stop",
       let microseconds = Self.property("StateChangeTimestampMonotonic", of: name).flatMap({ Int64($0) })
-    else { return "" }
-    return "\(job) \((Clock.monotonic - Instant(nanoseconds: microseconds * 1_000)).milliseconds)"
+    else { return false }
+    let age: TimeSpan = Clock.monotonic - Instant(nanoseconds: microseconds * 1_000)
+    return age < (job == "start" ? Self.launchTimeout : Self.jobTimeout)
   }
 
   /// A server that starts between the package's stop and its new files would run the old program with the new libraries.
@@ -75,10 +90,12 @@ struct PostgreSQLUnit {
   }
 
   @discardableResult
-  static func run(_ program: String, _ arguments: [String]) throws(HookEnd) -> String {
+  static func run(_ program: String, _ arguments: [String], within limit: TimeSpan = .seconds(2)) throws(HookEnd)
+    -> String
+  {
     let result: Program.Result
     do {
-      result = try Program.run("/usr/bin/\(program)", arguments: arguments, limit: 1 << 20, timeout: .seconds(5))
+      result = try Program.run("/usr/bin/\(program)", arguments: arguments, limit: 1 << 20, timeout: limit)
     } catch {
       throw .tryAgain("\(error)")
     }

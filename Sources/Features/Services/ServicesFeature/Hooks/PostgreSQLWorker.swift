@@ -13,6 +13,9 @@ final class PostgreSQLWorker {
   static let command: String = "postgresql-worker"
   private static let maximumLineLength: Int = ServiceProgramRunner.maximumOutput
 
+  /// An upgrade may have replaced the file of this process.
+  static var program: String { get throws(SystemError) { try Files.ownExecutable().replacing(" (deleted)", with: "") } }
+
   private let unit: PostgreSQLUnit
   private let socket: FileDescriptor
   private var unread: [UInt8] = []
@@ -34,12 +37,17 @@ final class PostgreSQLWorker {
       try Files.makeDirectories(PostgreSQLHooks.runParent, mode: 0o755)
       try Files.changeMode(PostgreSQLHooks.runParent, to: 0o755)
       if mkdir(directory, 0o700) == 0 || errno == EEXIST { lchown(directory, user.pw_uid, user.pw_gid) }
-      // An upgrade may have replaced the file of this process.
-      program = try Files.ownExecutable().replacing(" (deleted)", with: "")
+      let lock: String = PostgreSQLHooks.lockFile(of: "\(version)-\(name)")
+      _ = try Files.openToAppend(lock, mode: 0o600)
+      _ = (lchown(lock, user.pw_uid, user.pw_gid), chmod(lock, 0o600))
+      program = try Self.program
       listener = try Self.listen(at: path)
     } catch { throw .tryAgain("\(error)") }
     defer { (_, _) = (close(listener), unlink(path)) }
-    if isAgents { _ = try? PostgreSQLUnit.run("systemctl", ["kill", "--signal=KILL", "\(prefix)-*"]) }
+    if isAgents {
+      _ = try? PostgreSQLUnit.run("systemctl", ["kill", "--signal=KILL", "\(prefix)-*"])
+      ManagedClusters.add(cluster)
+    }
     // Without the default dependencies, the unit still serves the handover while the machine shuts down.
     let properties: [String] = [
       "User=postgres", "StandardInput=file:\(path)", "StandardOutput=file:\(path)", "StandardError=journal",
@@ -48,9 +56,9 @@ final class PostgreSQLWorker {
     ]
     try PostgreSQLUnit.run(
       "systemd-run",
-      ["--quiet", "--collect", "--service-type=exec", "--unit=\(prefix)-\(getpid())"]
+      ["--quiet", "--collect", "--service-type=exec", "--unit=\(prefix)-\(Clock.monotonic.nanoseconds)"]
         + properties.map { "--property=\($0)" }
-        + ["--", program, Self.command])
+        + ["--", program, Self.command], within: .seconds(5))
     let accepted: Int32 = accept(listener, nil, nil)
     guard accepted >= 0 else { throw .tryAgain("systemd has not connected the hooks of PostgreSQL") }
     _ = fcntl(accepted, F_SETFD, FD_CLOEXEC)

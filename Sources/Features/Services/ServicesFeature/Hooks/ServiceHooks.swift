@@ -17,16 +17,6 @@ package struct HookResult: Sendable {
     self.report = report
     self.reason = reason
   }
-
-  var eventKind: String { outcome == .done ? "service_notice" : "service_hook_failed" }
-}
-
-/// The last hook of a service that Afloat gives up on this node.
-package enum FinalHook: String, Sendable {
-  /// The service or the package is removed, and the operator takes over.
-  case release
-  /// The agent stops, and the other members go on.
-  case halt
 }
 
 package protocol ServiceHooks: Sendable {
@@ -34,15 +24,15 @@ package protocol ServiceHooks: Sendable {
   /// twice at one time.
   func run(_ hook: Hook, _ context: HookContext) -> HookResult
 
-  /// The reason of a successful one is a notice for the operator.
-  func run(_ hook: FinalHook, _ context: HookContext) -> HookResult
+  /// The last hook of a service that has left the configuration. The reason of a successful one is a notice for the operator.
+  func release(_ context: HookContext) -> HookResult
 
   /// From another thread: ends the hook that runs, if any, so that the next one need not wait for it.
   func interrupt()
 }
 
 extension ServiceHooks {
-  package func run(_ hook: FinalHook, _ context: HookContext) -> HookResult { HookResult(.done) }
+  package func release(_ context: HookContext) -> HookResult { HookResult(.done) }
 
   /// Of hooks that are over in a moment.
   package func interrupt() {}

@@ -5,9 +5,9 @@ internal import AgentKit
 package import Control
 internal import FoundationEssentials
 internal import Kernel
-internal import PostgreSQL
 package import Primitives
 package import Services
+internal import Synchronization
 
 protocol ServiceKind: Sendable {
   /// Each start of the leader leaves a mark in the data.
@@ -126,18 +126,14 @@ private struct PostgreSQLKind: ServiceKind {
     -> [Risk]
   {
     let members: [String] = cluster.members.filter { $0.role == .voter }.map { "\($0.name)=\($0.address)" }
-    let environment: [String] =
-      PostgreSQLProgram(service, path: "").variables(HookContext(secret: "thischeckneverconnects"))
-      + ["AFLOAT_NODE=\(cluster.node)", "AFLOAT_MEMBERS=\(members.joined(separator: ","))"]
-    let end: ServiceProgramEnd? = (try? ServiceProgramRunner())?.run(
-      "/proc/self/exe", [PostgreSQLCommand.programName, "review"], environment: environment, within: .seconds(8),
-      keepsOutput: true)
-    var review: HookAnswer = HookAnswer(
-      status: end?.isGood == true ? 0 : 1, output: String(decoding: end?.output.dropLast() ?? [], as: UTF8.self),
-      reason: end?.lines.joined(separator: " ") ?? "")
-    if review.status != 0, review.reason.isEmpty {
-      review.reason = "the check of cluster \(service.cluster) did not finish"
+    let own: [String] = [
+      "AFLOAT_MEMBERS=\(members.joined(separator: ","))",
+      "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
+    ]
+    let environment: [String] = ManagedClusters.environment(of: service.cluster).filter {
+      !$0.hasPrefix("AFLOAT_MEMBERS=")
     }
+    let review: HookAnswer = PostgreSQLCommand.runApart("review", environment: environment + own)
     let check: ChangeCheck = ChangeCheck(service, since: old, review: review)
     return check.errors.map { Risk(.serviceBroken, $0) } + check.warnings.map { Risk(.serviceUnready, $0) }
   }
@@ -147,12 +143,28 @@ private struct PostgreSQLKind: ServiceKind {
   {
     // Under this name the agent's own program is the hooks.
     let path = "\(context.runDirectory)/\(PostgreSQLCommand.programName)"
-    try Files.link(path, to: try Files.ownExecutable())
+    try Files.link(path, to: try PostgreSQLWorker.program)
     let witnesses: [String] = members.filter { $0.role != .voter }.flatMap(\.addresses).map { "\($0)" }
     // PostgreSQL keeps its log for each member that it knows.
     return try ProgramHooks(
       service, PostgreSQLProgram(service, path: path, witnesses: witnesses, founder: members.first?.name),
-      .init(members.filter { $0.role == .voter }, context))
+      .init(members.filter { $0.role == .voter }, context), runner: Self.runner(for: service))
+  }
+
+  private struct SharedRunner: Sendable {
+    weak var runner: ServiceProgramRunner?
+  }
+  private static let runners: Mutex<[String: SharedRunner]> = Mutex([:])
+
+  /// The hooks' process outlasts a reload, so the checks of a healthy leader never wait for systemd.
+  private static func runner(for service: ServiceConfiguration) throws -> ServiceProgramRunner {
+    try runners.withLock { runners in
+      let key: String = "\(service.name) \(service.cluster)"
+      let runner: ServiceProgramRunner = try runners[key]?.runner ?? ServiceProgramRunner()
+      runners = runners.filter { $0.value.runner != nil }
+      runners[key] = SharedRunner(runner: runner)
+      return runner
+    }
   }
 }
 

@@ -37,12 +37,15 @@ package final class ProgramHooks: ServiceHooks {
   private let mark: ServiceMark
   private let runner: ServiceProgramRunner
 
-  package init(_ service: ServiceConfiguration, _ program: any HookProgram, _ surroundings: Surroundings) throws {
+  package init(
+    _ service: ServiceConfiguration, _ program: any HookProgram, _ surroundings: Surroundings,
+    runner: ServiceProgramRunner? = nil
+  ) throws {
     self.program = program
     self.service = service
     self.surroundings = surroundings
     mark = ServiceMark(service: service.name, runFolder: surroundings.runFolder)
-    runner = try ServiceProgramRunner()
+    self.runner = try runner ?? ServiceProgramRunner()
   }
 
   package func interrupt() { runner.interrupt() }
@@ -67,14 +70,14 @@ package final class ProgramHooks: ServiceHooks {
     return HookResult(outcome, report: report, reason: end.isGood ? "" : end.reason(path, words[0], limit(of: hook)))
   }
 
-  package func run(_ hook: FinalHook, _ context: HookContext) -> HookResult {
-    guard let path: String = program.path(of: hook.rawValue) else { return HookResult(.done) }
+  package func release(_ context: HookContext) -> HookResult {
+    guard let path: String = program.path(of: "release") else { return HookResult(.done) }
     runner.begin()
-    let call: HookCall = HookCall(words: [hook.rawValue], environment: environment(.check, context))
+    let call: HookCall = HookCall(words: ["release"], environment: environment(.check, context))
     let end: ServiceProgramEnd = runner.call(path, call, within: service.timeout)
     return end.isGood
       ? HookResult(.done, reason: end.lines.joined())
-      : HookResult(.retry, reason: end.reason(path, hook.rawValue, service.timeout))
+      : HookResult(.retry, reason: end.reason(path, "release", service.timeout))
   }
 
   private func limit(of hook: Hook) -> TimeSpan {

@@ -1,17 +1,16 @@
 // Checks a change of the service's configuration against this node's PostgreSQL, before any hook gets it. It writes nothing.
 
-package import Control
-internal import Primitives
-package import Services
+internal import Control
+internal import Services
 
-package struct ChangeCheck {
+struct ChangeCheck {
   /// With these the database would stop, or would not start again.
-  package private(set) var errors: [String] = []
-  package private(set) var warnings: [String] = []
+  private(set) var errors: [String] = []
+  private(set) var warnings: [String] = []
 
   /// Faults that `old` has too do not count.
-  /// - Parameter review: the answer of the hook `review`.
-  package init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, review: HookAnswer) {
+  /// - Parameter review: the answer of the hook `review`. Its output is the port, and its reason the error in the settings.
+  init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, review: HookAnswer) {
     func rules(_ one: ServiceConfiguration?) -> [String] {
       (one?.postgresql.hba ?? []) + (one?.postgresql.hbaLast ?? [])
     }
@@ -33,13 +32,5 @@ package struct ChangeCheck {
     if service.postgresql.settings != old?.postgresql.settings ?? [], !review.reason.isEmpty {
       warnings.append("PostgreSQL refuses the new `settings`, so the earlier ones stay in effect: \(review.reason)")
     }
-  }
-
-  /// The hook `review`. Its output is the port, and its reason the error in the settings.
-  static func review(_ cluster: DebianCluster) -> HookAnswer {
-    let (files, wanted) = (cluster.settingsFiles, cluster.terms.settings ?? [])
-    let error: String? =
-      wanted.isEmpty ? nil : files.missingLibrary(in: wanted) ?? files.error(in: wanted, within: .seconds(5))
-    return HookAnswer(status: 0, output: cluster.port, reason: error ?? "")
   }
 }

@@ -1,7 +1,7 @@
 // Lines of pg_hba.conf with which PostgreSQL would not start.
 
 import Control
-import PostgreSQL
+import ServicesFeature
 import Testing
 
 @Suite struct `A well-formed access rule` {
