@@ -114,6 +114,16 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     mistake.unlink()
     wait_until(lambda: system.ready(leader), 60, "a copy that counts again", every=0.2)
 
+    # A drained replica is the last resort.
+    drain = leader.run("afloat", "drain", copy.name, "--reason", "maintenance")
+    assert "last synchronous replica" in drain.stdout + drain.stderr
+    leader.cut_power()
+    wait_until(lambda: system.holder() is copy, 60, "the drained replica as the leader")
+    leader.boot()
+    wait_until(lambda: system.holder() is leader, 90, "the handover to the undrained node")
+    leader.run("afloat", "undrain", copy.name)
+    wait_until(lambda: system.ready(leader), 60, "a copy that counts again", every=0.2)
+
     copy.run("systemctl", "stop", "afloat")
     knock = system.lan.client.run("curl", "-s", "--connect-timeout", "0.5", f"{copy.host.address}:5432", check=False)
     assert knock.returncode == 28, "a copy without its agent lets clients in"

@@ -32,3 +32,19 @@ def test_databases_with_data_of_their_own_are_left_alone(stage):
     one.run("systemctl", "start", "afloat")
     wait_until(lambda: tables(system, one) == "of_n2", 60, "a copy on n1")
     assert tables(system, three) == "of_n3"
+
+
+def test_a_role_on_the_first_member_is_kept(stage):
+    system = Afloat(stage.lan(nodes=3, clients=0), profile="vm")
+    system.boot()
+    system.install()
+    for machine in system.machines:
+        file = machine.path("/etc/afloat/afloat.yaml")
+        file.write_text(file.read_text().replace("vip: db,", "vip: db, prefer: [n3, n2],"))
+    first = system.machines[0]
+    first.run("systemctl", "start", "postgresql@15-main")
+    system.sql(first, "create role app")
+    system.launch()
+    leader = system.wait_until_calm(90)
+    with invariant():
+        assert system.sql(leader, "select count(*) from pg_roles where rolname = 'app'") == "1"

@@ -1,8 +1,14 @@
-"""A former leader is rewound without a full copy, even if WAL is missing or its connection ends, and its own WAL is saved."""
+"""A former leader is rewound without a full copy, even with missing WAL, odd files, little space or a failed attempt, and its own WAL is saved."""
 
 from lab import invariant, wait_until
+from lab.database import at_once
 from support.postgresql.database_operator import DATA, Operated
 from support.postgresql.database_untouched import UntouchedTable
+
+ODD_FILES = """
+install -m 600 /etc/hostname of-root; ln -s /etc/hostname link; mkfifo pipe; mkdir closed; touch closed/file
+chown -hR postgres link pipe closed; chmod 500 closed
+"""
 
 
 def test_a_rewind_replays_from_wal_that_only_the_former_leader_has(stage):
@@ -43,7 +49,7 @@ def test_a_rewind_replays_from_wal_that_only_the_former_leader_has(stage):
     assert untouched.copied_anew() == []
 
 
-def test_a_rewind_outlasts_its_idle_connection_and_saves_only_its_own_wal(stage):
+def test_a_rewind_outlasts_its_obstacles_and_saves_only_its_own_wal(stage):
     system = Operated(stage)
     old = system.ready_for_work()
     for _ in range(3):
@@ -52,20 +58,30 @@ def test_a_rewind_outlasts_its_idle_connection_and_saves_only_its_own_wal(stage)
     untouched = UntouchedTable(system, old)
     # The fork must lie beyond the WAL page of the last promotion.
     system.write(1000)
-    # After the real program, the leader ends this node's sessions.
+    at_once(lambda one: system.shell(one, f"cd {DATA}; install -o postgres -m 400 /etc/hostname note"), system.machines)
+    system.shell(old, f"cd {DATA}; {ODD_FILES}")
+    # The first dry run and the first real run fail to connect. After a later run, the leader ends this node's sessions.
     program = old.path("/usr/lib/postgresql/15/bin/pg_rewind")
     program.rename(f"{program}.real")
     sessions = "pg_stat_activity where application_name = 'afloat' and client_addr = inet_client_addr()"
-    program.write_text(f'#!/bin/sh -e\n"$0.real" "$@"\n'
+    program.write_text(f'#!/bin/sh -e\necho >> /var/tmp/runs\ncase $(wc -l < /var/tmp/runs) in 1|3) set -- "$1" "$2" "$3 port=1";; esac\n'
+                       f'"$0.real" "$@"\n'
                        f'psql "${{3#*=}}" -tAc "select pg_terminate_backend(pid) from {sessions}" >> /var/lib/postgresql/ended\n')
     program.chmod(0o755)
     system.lan.silence(old.host)
     system.sql(old, "set synchronous_commit = local; insert into judged values (-1)")
     segment = system.sql(old, "select pg_walfile_name(pg_current_wal_lsn())")
     wait_until(lambda: system.holder() in system.others(old), 30, "another leader", every=0.2)
+    disk = "/var/lib/postgresql"
+    system.shell(old, f"fallocate -l $(( $(df -B1 --output=avail {disk} | tail -1) - (80 << 20) )) {disk}/ballast")
+    system.sql(system.holder(), "select pg_logical_emit_message(false, '', ''), pg_switch_wal();" * 5)
     system.lan.restore(old.host)
+    system.wait_for_status(old, "a rewind needs .* free up space")
+    old.run("rm", f"{disk}/ballast")
     system.wait_for_rows(1000)
     system.wait_until_ok()
+    assert len(old.path("/var/tmp/runs").read_text()) == 5
+    assert system.shell(old, f"cd {DATA}; stat -c %F link pipe").splitlines() == ["symbolic link", "fifo"]
     assert "t" in old.path("/var/lib/postgresql/ended").read_text().split()
     assert untouched.copied_anew() == []
     saved = [file.name for file in old.path("/var/lib/postgresql/afloat/15-main/diverged").glob("*/*")]

@@ -129,8 +129,9 @@ class Upkeep:
         # Afloat can report the loss of a slot only after its next check has seen the slot.
         wait_until(lambda: all(self._knows_slot(one, leader) for one in system.machines), 20, "the new slot in `services`", every=0.3)
         # A leader that is restored forgets the slot, so the replicas' next probe has to see it too.
-        facts = [replica.path(f"{DATA}/afloat/{VERSION}-main/leader") for replica in system.others(leader)]
-        wait_until(lambda: all(file.exists() and SLOT in file.read_text() for file in facts), 20, "the new slot on the replicas", every=0.2)
+        facts = [replica.path(f"{DATA}/afloat/{VERSION}-main/state.json") for replica in system.others(leader)]
+        wait_until(lambda: all(f'"expectedSlots":["{SLOT}"]' in file.read_text() for file in facts), 20, "the new slot on the replicas",
+                   every=0.2)
         self._before_slot = set(self.rows(leader))
 
     @staticmethod

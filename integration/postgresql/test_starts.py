@@ -1,0 +1,98 @@
+"""Only Afloat makes a primary. It lets its leader go in a pause, and when the service or the package is removed."""
+
+import pytest
+
+from lab import invariant, wait_until
+from lab.database import at_once
+from support.postgresql.database_operator import DATA, STATE, UNIT, shared_cluster
+from support.postgresql.database_steps import LOCAL_WRITER
+from support.postgresql.database_untouched import UntouchedTable
+
+FILE = "/etc/afloat/afloat.yaml"
+
+
+@pytest.fixture(scope="module")
+def system():
+    with shared_cluster() as cluster:
+        yield cluster
+
+
+def is_standby(system, machine):
+    return wait_until(lambda: system.sql(machine, "select pg_is_in_recovery()", check=False), 30, "a server", every=0.2) == "t"
+
+
+def test_the_hooks_are_unprivileged_and_keep_one_state_file(system):
+    leader = system.wait_until_ok()
+    assert system.shell(leader, "ps -o user= -p $(pgrep -f 'afloat [p]ostgresql-worker')").split() == ["postgres"]
+    assert system.shell(leader, "cd /etc/postgresql/15/main; echo afloat*").split() == ["afloat.pass"]
+    assert leader.path(STATE).exists()
+
+
+def test_a_joint_restart_under_a_local_writer_needs_no_operator(system):
+    leader = system.wait_until_ok()
+    system.write(10)
+    system.sql(leader, "create table local_writes ()")
+    untouched = UntouchedTable(system, leader)
+    leader.run("systemd-run", "--collect", "--unit=writer", "--uid=postgres", "sh", "-c", LOCAL_WRITER)
+    leader.run("systemctl", "restart", "afloat", UNIT, check=False)
+    system.wait_until_ok()
+    leader.run("systemctl", "stop", "writer")
+    system.wait_for_rows(10)
+    assert untouched.copied_anew() == []
+
+
+def test_only_a_paused_leader_starts_as_a_primary(system):
+    leader = system.wait_until_ok()
+    replica = system.others(leader)[0]
+    system.shell(replica, "afloat pause db")
+    at_once(lambda one: one.run("systemctl", "restart", UNIT), [leader, replica])
+    with invariant():
+        assert is_standby(system, replica)
+    assert not is_standby(system, leader)
+    assert "pg_ctlcluster 15 main promote" in replica.run("afloat", "events").stdout
+    replica.run("afloat", "resume", "db")
+    assert system.wait_until_ok() is leader
+    system.wait(leader.path(f"{DATA}/standby.signal").exists, "the signal file after the pause")
+
+
+def test_a_replica_that_only_started_as_a_primary_is_repaired(system):
+    leader = system.wait_until_ok()
+    replica = system.others(leader)[0]
+    system.shell(replica, f"systemctl stop afloat {UNIT}; rm {DATA}/standby.signal; systemctl start {UNIT} afloat")
+    system.write(1)
+    assert system.wait_until_ok() is leader
+
+
+def test_the_last_leader_stops_with_its_agent_and_goes_on_without_its_service(system):
+    leader = system.wait_until_ok()
+    at_once(lambda one: one.run("systemctl", "stop", "afloat"), system.others(leader))
+    leader.run("systemctl", "stop", "afloat")
+    system.wait(lambda: not leader.path(f"{DATA}/postmaster.pid").exists(), "the end of the primary")
+    leader.run("systemctl", "restart", UNIT)
+    with invariant():
+        assert is_standby(system, leader)
+    at_once(lambda one: one.run("systemctl", "start", "afloat"), system.machines)
+
+    leader = system.wait_until_ok()
+    full = leader.path(FILE).read_text()
+    for machine in [*system.others(leader), leader]:
+        machine.path(FILE).write_text(full[:full.index("vips:")])
+        machine.run("afloat", "reload", "--force")
+    system.wait(lambda: "starts as a primary" in leader.run("afloat", "events").stdout, "the release of the leader")
+    at_once(lambda one: one.run("systemctl", "restart", UNIT), system.machines)
+    with invariant():
+        assert [one for one in system.machines if not is_standby(system, one)] == [leader]
+    for machine in system.machines:
+        machine.path(FILE).write_text(full)
+    at_once(lambda one: one.run("afloat", "reload", "--force"), system.machines)
+    system.wait_until_ok()
+
+
+def test_the_leader_goes_on_without_the_package(system):
+    leader = system.wait_until_ok()
+    for replica in system.others(leader):
+        assert "pg_ctlcluster 15 main promote" in replica.run("dpkg", "--remove", "afloat").stderr
+    assert "starts as a primary" in leader.run("dpkg", "--remove", "afloat").stderr
+    assert not is_standby(system, leader)
+    leader.run("systemctl", "restart", UNIT)
+    assert not is_standby(system, leader)
