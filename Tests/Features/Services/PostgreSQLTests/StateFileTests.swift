@@ -71,7 +71,7 @@ import Testing
     return state
   }
 
-  /// Returns the state that the next process reads. The markers must be gone by then.
+  /// Returns the state that the next process reads. The markers must be gone by then, but for that of torn data.
   private func migrated(_ markers: [String: String]...) throws -> StoredState {
     for files in markers { try write(files) }
     if exists("store/lost-slots") {
@@ -80,7 +80,7 @@ import Testing
     }
     try opened().migrateMarkers(from: root + "/etc")
     let left = markers.flatMap { Array($0.keys) }.filter { exists($0) }
-    #expect(left.isEmpty)
+    #expect(left.allSatisfy { $0 == "etc/afloat.rewinding" })
     return opened().value
   }
 
@@ -118,8 +118,16 @@ import Testing
 
   @Test func `prefers the markers from a downgrade to its own older facts`() throws {
     _ = try migrated(["etc/afloat.rotated": "1\n", "store/former-slot": "standby2\n"])
+    try FileManager.default.setAttributes([.modificationDate: Date() - 60], ofItemAtPath: root + "/store/state.json")
     let state = try migrated(["etc/afloat.rotated": "2\n"])
-    #expect(state.passwordKey == "2" && state.formerSlot == "standby2")
+    #expect(state.passwordKey == "2" && state.formerSlot == nil)
+  }
+
+  @Test func `ignores a marker that is older than itself`() throws {
+    _ = try migrated(["etc/afloat.rotated": "1\n"])
+    try FileManager.default.setAttributes([.modificationDate: Date() + 60], ofItemAtPath: root + "/store/state.json")
+    let state = try migrated(Self.markersOf4031d2b)
+    #expect(state.phase == .intact && !exists("etc/afloat.rewinding"))
   }
 
   // MARK: Formats
@@ -130,7 +138,7 @@ import Testing
     "hadLoneCommits":true,"keepsWALForRewind":true,"knownAddresses":["192.0.2.11","2001:db8::1"],
     "leadersSlots":["orders","users"],"lostAt":1700000000,"lostSlots":["audit"],"ownSlots":["orders"],
     "ownsSynchronousList":true,"passwordKey":"4711","phase":"replaying","physicalSlots":["barman"],"rewoundFrom":"17.5",
-    "temporarySettings":{"max_connections":"200","max_wal_senders":"20"},"tornIdentity":"7",
+    "temporarySettings":{"max_connections":"200","max_wal_senders":"20"},
     "unarchivedSegment":"000000020000000000000007","walDisk":"/srv/wal disk"}
     """
 
@@ -139,7 +147,6 @@ import Testing
     var expected = stateOf02926c84
     expected.phase = .replaying
     expected.rewoundFrom = "17.5"
-    expected.tornIdentity = "7"
     let file = opened()
     #expect(file.error == nil && file.value == expected)
   }

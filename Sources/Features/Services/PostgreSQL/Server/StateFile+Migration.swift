@@ -6,6 +6,7 @@ internal import Kernel
 extension StateFile {
   /// A marker that is newer than the state file shows that an older release has run since. The markers then replace the state.
   package func migrateMarkers(from configuration: String) throws(HookEnd) {
+    if let error { throw .notHere(error) }
     var state: StoredState = StoredState()
     var found: [String] = []
     func take(_ path: String, _ change: ([String]) -> Void) {
