@@ -117,7 +117,8 @@ extension DataCopy {
     guard result.ending == .exited(0) else {
       let errors: String = lines.drop { !$0.contains("error: ") }.joined(separator: " ")
       let end: HookEnd = errors.isEmpty ? HookEnd(result, of: "pg_rewind") : .tryAgain(String(errors.prefix(600)))
-      throw Self.proofs.contains { errors.contains($0) } ? .rebuild(end.reason) : end
+      throw Self.proofs.contains { errors.contains($0) } && !errors.contains("Too many open files")
+        ? .rebuild(end.reason) : end
     }
     guard hasPlan else { throw .rebuild("pg_rewind found nothing to do") }
   }

@@ -48,10 +48,11 @@ struct StartMode {
   }
 
   var advice: String {
-    Files.exists(cluster.standbySignal)
-      ? "PostgreSQL \(cluster.terms.version)/\(cluster.terms.cluster) starts as a standby on this node. To promote it without Afloat, stop the agent, run pg_ctlcluster "
-        + "\(cluster.terms.version) \(cluster.terms.cluster) promote, and set synchronous_standby_names to '' with ALTER SYSTEM"
-      : "PostgreSQL \(cluster.terms.version)/\(cluster.terms.cluster) starts as a primary on this node"
+    let name: String = "\(cluster.terms.version)/\(cluster.terms.cluster)"
+    return Files.exists(cluster.standbySignal)
+      ? "PostgreSQL \(name) starts as a standby on this node (to promote it without Afloat, stop the agent, and see "
+        + "/usr/share/doc/afloat/docs/reference/postgresql.md for pg_ctlcluster \(name.replacing("/", with: " ")) promote and the next steps)"
+      : "PostgreSQL \(name) starts as a primary on this node"
   }
 
   /// The hook `release`: the service or the package is being removed.
