@@ -1,5 +1,7 @@
 """The steps of docs/guides/patroni.md take over a paused or a stopped Patroni cluster, and no replica gets a new copy."""
 
+from typing import Any
+
 import pytest
 
 from lab import wait_until
@@ -11,7 +13,7 @@ from support.postgresql.database_untouched import UntouchedTable
 
 
 @pytest.mark.parametrize("is_paused", [True, False], ids=["paused", "stopped"])
-def test_init_takes_a_patroni_cluster_over(stage, is_paused):
+def test_init_takes_a_patroni_cluster_over(stage: Any, is_paused: bool) -> None:
     system = Patroni(stage.lan(nodes=3, clients=0), SYNCHRONOUS if is_paused else FASTEST)
     for machine in system.machines:
         machine._layers = layers_with_afloat(package(), sorted({"postgresql-15", "sudo", *system.packages}))
@@ -33,7 +35,7 @@ def test_init_takes_a_patroni_cluster_over(stage, is_paused):
     for replica in replicas:
         replica.run(*leader.run("afloat", "invite", "--member").stdout.split(), "--wait", "1m", timeout=120)
 
-    def wait_until_ok():
+    def wait_until_ok() -> None:
         try:
             wait_until(lambda: all(at_once(lambda one: one.run("afloat", "status", check=False).returncode == 0, system.machines)), 90,
                        "status OK", every=1)

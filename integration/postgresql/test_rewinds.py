@@ -1,4 +1,4 @@
-"""A former leader is rewound without a full copy, even with missing WAL, odd files, little space or a failed attempt, and its own WAL is saved."""
+"""A former leader is rewound without a full copy, despite missing WAL, odd files or a failed attempt. Its own WAL is saved."""
 
 from lab import invariant, wait_until
 from lab.database import at_once

@@ -165,10 +165,13 @@ package struct Candidacy: Hashable, Sendable {
     return .promote(successor(of: record, me, history, setup))
   }
 
-  /// One of these nodes that could lead as well as `me`.
-  func alternative(to me: NodeName, among nodes: [NodeName]) -> NodeName? {
-    guard let record = newest, let own: Reach = position(of: me).flatMap(record.reach) else { return nil }
-    return nodes.first { node in
+  /// Another node that could lead as well as the candidate.
+  func alternative(_ setup: ServiceSetup, but skipped: Set<NodeName>) -> NodeName? {
+    let me: NodeName = term.node
+    guard !setup.stopsWithLease, let record = newest, let own: Reach = position(of: me).flatMap(record.reach) else {
+      return nil
+    }
+    return setup.databases.filter { !skipped.contains($0) }.first { node in
       guard node != me, record.copies.contains(node), let copy = copies[node], copy.isFit, !copy.isDelayed else {
         return false
       }

@@ -87,6 +87,23 @@ package struct Leadership: Hashable, Sendable {
 
   mutating func forgetVotes(besides me: NodeName) { votes.formIntersection([me]) }
 
+  /// - Parameter promised: the newest term that this node has sealed.
+  func nextHook(_ report: CopyReport, isCheckDue: Bool, _ setup: ServiceSetup, promised: Term?, _ faults: ServiceFaults)
+    -> Hook?
+  {
+    if !isPromoted {
+      if report.role == .stopped { return .demote }
+      // A service that ends with its lease starts only where everybody knows that it may run.
+      let isKnown: Bool = isChosen && promised == registered.stamp.term
+      return isKnown || !setup.stopsWithLease || faults.contains(.startsUnregistered) ? .promote(record.term) : nil
+    }
+    // A process that goes on keeps its rule until the record is chosen: an earlier change may be on its way.
+    if let rule = wantedRule(faults), rule != appliedRule, isChosen || faults.contains(.opensUnregistered) {
+      return .sync(rule)
+    }
+    return isCheckDue ? .check : nil
+  }
+
   /// Whether clients may come.
   func mayOpen(_ report: CopyReport?, _ faults: ServiceFaults) -> Bool {
     guard isPromoted, handover?.hasBegun != true, isChosen || faults.contains(.opensUnregistered) else { return false }

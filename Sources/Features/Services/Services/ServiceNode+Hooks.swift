@@ -91,7 +91,7 @@ extension ServiceNode {
     if copy.command == .restart { return .restart }
     // A paused leader still tells its database which replicas acknowledge, or its commits would wait for one that is stopped.
     if case .leading(let leadership) = phase, leadership.isPromoted || !isPaused || report.role == .leader {
-      return nextHook(leadership, report, isDue)
+      return leadership.nextHook(report, isCheckDue: isDue, setup, promised: voter.promised, faults)
     }
     if isPaused { return copy.owed != nil || isDue ? .check : nil }
 
@@ -121,25 +121,6 @@ extension ServiceNode {
   /// A rebuild could destroy writes that only `reinit` or `--accept-loss` may give up.
   private var needsConsent: Bool {
     (evidence.knowsLostWrites || evidence.hasOwnWrites) && !faults.contains(.overwritesNewer)
-  }
-
-  private func nextHook(_ leadership: Leadership, _ report: CopyReport, _ isDue: Bool) -> Hook? {
-    if !leadership.isPromoted {
-      if report.role == .stopped { return .demote }
-      return mayStart(leadership) ? .promote(leadership.record.term) : nil
-    }
-    // A process that goes on keeps its rule until the record is chosen: an earlier change may be on its way.
-    let isRegistered = leadership.isChosen || faults.contains(.opensUnregistered)
-    if let rule = leadership.wantedRule(faults), rule != leadership.appliedRule, isRegistered {
-      return .sync(rule)
-    }
-    return isDue ? .check : nil
-  }
-
-  /// A service that ends with its lease starts only where everybody knows that it may run.
-  private func mayStart(_ leadership: Leadership) -> Bool {
-    guard setup.stopsWithLease, !faults.contains(.startsUnregistered) else { return true }
-    return leadership.isChosen && voter.promised == leadership.registered.stamp.term
   }
 
   /// Data of another origin that somebody uses has nothing to do with this service.

@@ -255,9 +255,8 @@ package struct ServiceNode: Sendable {
         return handOn(to: last.leader, now)
       }
       // A drained node may have won the lease only because it was up first.
-      let undrained: [NodeName] = setup.databases.filter { !drainedMembers.contains($0) && $0 != triedSuccessor }
-      if isDraining, !setup.stopsWithLease, leasedAt >= invitedUntil, firstLeader != me,
-        let other = candidacy.alternative(to: me, among: undrained)
+      let skipped: Set<NodeName> = drainedMembers.union([triedSuccessor ?? me])
+      if isDraining, leasedAt >= invitedUntil, firstLeader != me, let other = candidacy.alternative(setup, but: skipped)
       {
         triedSuccessor = other
         return handOn(to: other, now)
