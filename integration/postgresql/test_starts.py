@@ -4,7 +4,7 @@ import pytest
 
 from lab import invariant, wait_until
 from lab.database import at_once
-from support.postgresql.database_operator import DATA, STATE, UNIT, shared_cluster
+from support.postgresql.database_operator import DATA, ETC, STATE, UNIT, shared_cluster
 from support.postgresql.database_steps import LOCAL_WRITER
 from support.postgresql.database_untouched import UntouchedTable
 
@@ -24,8 +24,15 @@ def is_standby(system, machine):
 def test_the_hooks_are_unprivileged_and_keep_one_state_file(system):
     leader = system.wait_until_ok()
     assert system.shell(leader, "ps -o user= -p $(pgrep -f 'afloat [p]ostgresql-worker')").split() == ["postgres"]
-    assert system.shell(leader, "cd /etc/postgresql/15/main; echo afloat*").split() == ["afloat.pass"]
+    assert system.shell(leader, f"cd {ETC}; echo afloat*").split() == ["afloat.pass"]
     assert leader.path(STATE).exists()
+
+
+def test_settings_that_the_hooks_could_not_write_show_before_a_failover(system):
+    replica = system.others(system.wait_until_ok())[0]
+    replica.run("chown", "root", f"{ETC}/conf.d")
+    system.wait_for_status(replica, "^DEGRADED.*cannot write to .*conf.d")
+    replica.run("chown", "postgres", f"{ETC}/conf.d")
 
 
 def test_a_joint_restart_under_a_local_writer_needs_no_operator(system):
@@ -75,6 +82,9 @@ def test_the_last_leader_stops_with_its_agent_and_goes_on_without_its_service(sy
 
     leader = system.wait_until_ok()
     full = leader.path(FILE).read_text()
+    leader.path(FILE).write_text(full[:full.index("services:")])
+    warned = leader.run("afloat", "reload", "--check", check=False)
+    assert "may move to a read-only replica" in warned.stdout + warned.stderr
     for machine in [*system.others(leader), leader]:
         machine.path(FILE).write_text(full[:full.index("vips:")])
         machine.run("afloat", "reload", "--force")

@@ -73,7 +73,7 @@ package enum RiskKind: CaseIterable, Sendable {
         needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .serviceUnready:
       Row(
-        "The same holds for a new or paused service, or PostgreSQL refuses new `settings`.",
+        "The same holds for a new or paused service, PostgreSQL refuses new `settings`, or a VIP loses its service.",
         warns: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .endpointBroken:
       Row(

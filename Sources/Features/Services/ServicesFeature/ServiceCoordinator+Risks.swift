@@ -52,6 +52,16 @@ extension ServiceCoordinator {
     let unreachable: [NodeName] = members.filter { !$0.alive }.map(\.name)
     var risks: [Risk] = [RenamedServices.risk(from: reload.before, to: reload.configuration, unreachable: unreachable)]
       .compactMap(\.self)
+    for old in reload.before.services where old.hasCopies {
+      guard let vip: String = old.vip, reload.configuration.vips.contains(where: { $0.name == vip }),
+        !reload.configuration.services.contains(where: { $0.vip == vip })
+      else { continue }
+      risks.append(
+        Risk(
+          .serviceUnready,
+          "the VIP \(vip) no longer follows the leader of \(old.name), and may move to a read-only replica",
+          remedy: "remove the VIP too, or give it `requires` that only the primary meets"))
+    }
     guard let elector: ElectorConfiguration = reload.plan.elector, elector.isVoter else { return risks }
     for service in reload.configuration.services where !reload.before.services.contains(service) {
       let old: ServiceConfiguration? = reload.before.services.first { $0.name == service.name }

@@ -70,6 +70,10 @@ extension CheckHook {
           + "so that it can connect to PostgreSQL"
       )
     }
+    // The first write may be the one in a failover.
+    if access("\(cluster.configuration)/conf.d", W_OK) != 0, errno == EACCES {
+      details.problems.append("a failover would fail, because " + Files.refusal(of: "\(cluster.configuration)/conf.d"))
+    }
     if !cluster.terms.ports.isEmpty, !cluster.terms.ports.contains(cluster.port) {
       details.problems.append("PostgreSQL uses port \(cluster.port), which is not listed in the service's `ports`")
     }

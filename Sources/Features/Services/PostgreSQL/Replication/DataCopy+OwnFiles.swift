@@ -42,9 +42,7 @@ extension DataCopy {
       let name: String = String(path.dropFirst(cluster.data.count + 1))
       switch (Files.status(of: path)?.st_mode ?? 0) & S_IFMT {
       case S_IFDIR:
-        if rmdir(path) != 0 {
-          throw .notHere("the user postgres cannot replace \(path): run chown -R postgres: \(path)")
-        }
+        if rmdir(path) != 0 { throw .notHere(Files.refusal(of: path)) }
       case S_IFREG where Self.isPostgreSQLs(name) && access(path, R_OK) == 0: try keepCopy(of: path, as: path)
       // `pg_rewind` fetches a missing file whole, or would have removed it.
       case S_IFREG: unlink(path)

@@ -14,9 +14,13 @@ extension Files {
       unlink(path + ".new")
       if [ENOSPC, EDQUOT, EACCES].contains(error.code), overwrite(path, with: bytes) { return true }
       guard error.code == EACCES else { throw .tryAgain("\(error)") }
-      throw .notHere("the user postgres cannot write \(path): run chown -R postgres: \(parent(of: path))")
+      throw .notHere(refusal(of: parent(of: path)))
     }
     return true
+  }
+
+  static func refusal(of directory: String) -> String {
+    "the user postgres cannot write to \(directory): run chown -R postgres: \(directory)"
   }
 
   /// Blank lines cover the rest of the earlier text, so a crash before the truncation leaves none of it.

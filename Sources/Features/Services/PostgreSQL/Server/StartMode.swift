@@ -52,7 +52,7 @@ struct StartMode {
     return Files.exists(cluster.standbySignal)
       ? "PostgreSQL \(name) starts as a standby on this node (to promote it without Afloat, stop the agent, and see "
         + "/usr/share/doc/afloat/docs/reference/postgresql.md for pg_ctlcluster \(name.replacing("/", with: " ")) promote and the next steps)"
-      : "PostgreSQL \(name) starts as a primary on this node"
+      : "PostgreSQL \(name) starts as a primary on this node (if another member leads by now, stop this server)"
   }
 
   /// The hook `release`: the service or the package is being removed.
