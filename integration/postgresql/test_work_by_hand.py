@@ -68,6 +68,8 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     system.wait(lambda: system.holder() not in (None, old), "another leader")
     system.shell(old, f"systemctl stop {UNIT}; rm -f {DATA}/standby.signal; systemctl start {UNIT}")
     system.sql(old, "set synchronous_commit = local; select setval('numbers', 9)")
+    # As with archiving, the shutdown checkpoint is the first record of a segment.
+    system.shell(old, f"runuser -u postgres -- psql -c 'select pg_switch_wal()'; systemctl stop {UNIT}")
     old.run("systemctl", "start", "afloat")
     system.wait_for_status(other, f"^CRITICAL.*{old.name} has writes that were made outside")
     other.run("afloat", "resume", "db", "--from", old.name, "--accept-loss")

@@ -49,6 +49,10 @@ struct WALRecords {
     -> [(manager: Substring, position: UInt64)]
   {
     let (size, history) = (wal.segmentSize, wal.history)
+    // `pg_waldump` reads garbage if its end lies right behind a page's header.
+    let header: UInt64 = range.upperBound % size < WALDirectory.pageSize ? 40 : 24
+    let range = range.clamped(
+      to: 0..<(range.upperBound - (range.upperBound % WALDirectory.pageSize == header ? header : 0)))
     // A timeline's first segment begins with a copy of the WAL before the switch.
     let bounds = [0] + history.switches.map { $0 / size * size } + [.max]
     var found: [(Substring, UInt64)] = []
