@@ -78,6 +78,9 @@ def test_a_rewind_outlasts_its_obstacles_and_saves_only_its_own_wal(stage):
     system.lan.restore(old.host)
     system.wait_for_status(old, "a rewind needs .* free up space")
     old.run("rm", f"{disk}/ballast")
+    for count in (3, 5):
+        system.wait(lambda count=count: old.path("/var/tmp/runs").exists() and len(old.path("/var/tmp/runs").read_text()) >= count,
+                    f"run {count} of pg_rewind")
     system.wait_for_rows(1000)
     system.wait_until_ok()
     assert len(old.path("/var/tmp/runs").read_text()) == 5

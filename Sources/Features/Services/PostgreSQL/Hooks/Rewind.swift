@@ -29,8 +29,6 @@ extension DataCopy {
     "wal_log_hints", "could not open file", "could not stat file", "could not open directory",
     "is of different type in source and target", "unexpected page modification",
   ]
-  /// A failed attempt may have fetched gigabytes, so the pause after it is this many times as long as the attempt.
-  private static let pauseFactor: Int64 = 3
 
   /// True if the replica follows the leader afterwards. False if no rewind can work; an event then has the proof.
   func attemptRewind(_ work: () throws(HookEnd) -> Void) throws(HookEnd) -> Bool {
@@ -45,7 +43,8 @@ extension DataCopy {
       var end: HookEnd = error
       end.reason =
         "Afloat will try the rewind again: \(error.reason) (for a full copy, run afloat service NAME reinit \(cluster.terms.node))"
-      let pause: TimeSpan = min((Clock.monotonic - began) * Self.pauseFactor, Self.shutdownTimeout)
+      // An attempt may fetch gigabytes, so the pause is as long as the attempt.
+      let pause: TimeSpan = min(Clock.monotonic - began, Self.shutdownTimeout)
       cluster.session.failedRewind = (end, Clock.monotonic + pause)
       throw end
     }
@@ -115,7 +114,7 @@ extension DataCopy {
     let hasPlan: Bool = lines.contains { $0.contains("need to copy ") }
     if !hasPlan { try enter(.intact) }
     guard result.ending == .exited(0) else {
-      let errors: String = lines.drop { !$0.contains("error: ") }.joined(separator: " ")
+      let errors: String = lines.drop { !$0.contains("error: ") }.joined(separator: " ").replacing("\t", with: "")
       let end: HookEnd = errors.isEmpty ? HookEnd(result, of: "pg_rewind") : .tryAgain(String(errors.prefix(600)))
       throw Self.proofs.contains { errors.contains($0) } && !errors.contains("Too many open files")
         ? .rebuild(end.reason) : end
