@@ -180,8 +180,9 @@ class Operator:
         if way == "start without the signal":
             machine.run("rm", f"{DATA}/15/main/standby.signal")
         # Such a primary must not fill the shared archive with a history of its own.
-        own = machine.path(f"{ETC}/conf.d/by-hand.conf")
-        own.write_text("archive_mode = off\nmax_connections = 140\n")
+        file = machine.path(f"{ETC}/postgresql.conf")
+        usual = file.read_text()
+        file.write_text(usual + "archive_mode = off\nmax_connections = 140\n")
         machine.run("systemctl", "start", UNIT)
         wait_until(lambda: system.sql(machine, "select 1", check=False), 60, f"a server on {machine.name}", every=0.2)
         if way == "start":
@@ -190,7 +191,7 @@ class Operator:
             system.sql(machine, "select pg_promote() where pg_is_in_recovery()")
             system.sql(machine, "set synchronous_commit = local; create table made_by_hand as select 1")
         machine.run("systemctl", "stop", UNIT)
-        own.unlink()
+        file.write_text(usual)
         machine.run("systemctl", "start", "afloat")
         if way != "start":
             other = system.others(machine)[0]
