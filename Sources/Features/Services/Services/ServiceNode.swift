@@ -188,9 +188,8 @@ package struct ServiceNode: Sendable {
 
   /// Every other member has had its turn by now. The candidacy still decides whether this replica has every acknowledged write.
   private func isLastResort(_ now: Instant) -> Bool {
-    guard setup.isAutomatic, !setup.stopsWithLease, mayLead, voter.record?.copies.contains(me) == true else {
-      return false
-    }
+    let counts: Bool = mayLead && voter.record?.copies.contains(me) == true
+    guard counts, setup.isAutomatic, !setup.stopsWithLease else { return false }
     return leaderSeenAt.map { now >= $0 + max(setup.patience, setup.every * 3) } ?? false
   }
 
