@@ -2,8 +2,6 @@
 
 from typing import Any
 
-import pytest
-
 from lab import wait_until
 from lab.database import VIP, at_once
 from lab.machines import layers_with_afloat
@@ -12,8 +10,15 @@ from support.postgresql.database_patroni import CONFIGURATION, FASTEST, SYNCHRON
 from support.postgresql.database_untouched import UntouchedTable
 
 
-@pytest.mark.parametrize("is_paused", [True, False], ids=["paused", "stopped"])
-def test_init_takes_a_patroni_cluster_over(stage: Any, is_paused: bool) -> None:
+def test_init_takes_a_paused_cluster_over(stage: Any) -> None:
+    take_over(stage, is_paused=True)
+
+
+def test_init_takes_a_stopped_cluster_over(stage: Any) -> None:
+    take_over(stage, is_paused=False)
+
+
+def take_over(stage: Any, is_paused: bool) -> None:
     system = Patroni(stage.lan(nodes=3, clients=0), SYNCHRONOUS if is_paused else FASTEST)
     for machine in system.machines:
         machine._layers = layers_with_afloat(package(), sorted({"postgresql-15", "sudo", *system.packages}))
