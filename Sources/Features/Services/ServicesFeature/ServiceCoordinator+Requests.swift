@@ -197,6 +197,7 @@ extension ServiceCoordinator {
       guard isPaused || plan.services.contains(where: { $0.name == name }) else {
         throw Refusal(.notFound, "there is no service \(name)")
       }
+      if isPaused { try await waitForPause(name) }
       return APIPauseAnswer(service: name, paused: isPaused, changed: false)
     }
     if isPaused { try await waitForChangeOfLeader(name) }
@@ -211,7 +212,7 @@ extension ServiceCoordinator {
     var answer = APIPauseAnswer(
       service: name, paused: isPaused, changed: true, pending: Unconfirmed.unreached(missing),
       unwritten: Unconfirmed.unwritten(missing))
-    if isPaused, missing.isEmpty { try await waitForPause(name) }
+    if isPaused { try await waitForPause(name) }
     answer.leaderless = isPaused && views.leader(of: name) == nil ? true : nil
     return answer
   }
