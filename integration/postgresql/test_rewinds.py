@@ -59,6 +59,7 @@ def test_a_rewind_outlasts_its_obstacles_and_saves_only_its_own_wal(stage):
     # The fork must lie beyond the WAL page of the last promotion.
     system.write(1000)
     at_once(lambda one: system.shell(one, f"cd {DATA}; install -o postgres -m 400 /etc/hostname note"), system.machines)
+    at_once(lambda one: system.shell(one, f"cd {DATA}; mkdir -m 700 lost+found pg_wal/lost+found"), system.machines)
     system.shell(old, f"cd {DATA}; {ODD_FILES}")
     # The first dry run and the first real run fail to connect. After a later run, the leader ends this node's sessions.
     program = old.path("/usr/lib/postgresql/15/bin/pg_rewind")

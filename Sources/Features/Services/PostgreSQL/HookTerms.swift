@@ -1,5 +1,6 @@
 // The agent's instructions to a hook, in its environment, and the ways in which a hook ends.
 
+internal import Kernel
 package import Primitives
 package import Services
 
@@ -26,6 +27,19 @@ package struct HookEnd: Error {
 @discardableResult
 func retriable<Value: ~Copyable>(_ work: () throws -> Value) throws(HookEnd) -> Value {
   do { return try work() } catch { throw .tryAgain("\(error)") }
+}
+
+/// Asks again and again. False if the condition is not true in time.
+@discardableResult
+func retry<Failure>(_ limit: TimeSpan, every pause: Int64, until isDone: () throws(Failure) -> Bool) throws(Failure)
+  -> Bool
+{
+  let deadline: Instant = Clock.monotonic + limit
+  while try !isDone() {
+    guard Clock.monotonic < deadline else { return false }
+    Threads.sleep(.milliseconds(pause))
+  }
+  return true
 }
 
 package struct HookTerms: Sendable {
@@ -115,10 +129,5 @@ package struct HookTerms: Sendable {
         "'\(text)' is not a PostgreSQL cluster name (use VERSION/NAME, such as 15/main; see pg_lsclusters)")
     }
     return (Int(major), names[1])
-  }
-
-  func address(of text: String) throws(HookEnd) -> (node: NodeName, address: String) {
-    guard let name = NodeName(text), let address = members[name] else { throw .nowhere("\(text) is not a member") }
-    return (name, address)
   }
 }

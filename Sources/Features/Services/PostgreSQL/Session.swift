@@ -5,6 +5,17 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
+/// Measures how long a value has stayed the same.
+struct Stopwatch<Value: Equatable> {
+  private var last: (value: Value, since: Instant)?
+
+  /// Nil stops the watch.
+  mutating func time(of value: Value?) -> TimeSpan {
+    if value != last?.value { last = value.map { ($0, Clock.monotonic) } }
+    return last.map { Clock.monotonic - $0.since } ?? .zero
+  }
+}
+
 final class Session {
   /// A kept connection says nothing about the postmaster, so a new one replaces it now and then.
   private static let lifetime = TimeSpan.seconds(5)
@@ -38,14 +49,14 @@ final class Session {
   var comparedSince = Instant(nanoseconds: .min)
   /// By peer: whether it knew the generated names when this replica last got a permit for it.
   var knowsNames: [NodeName: Bool] = [:]
-  /// Since when a replica's replay has stood at this position, with WAL waiting.
-  var stalledReplay: (position: UInt64, since: Instant)?
-  /// The same for a replica that reads the archive.
+  /// The position of a replica's replay, while WAL waits.
+  var stalledReplay: Stopwatch<UInt64> = Stopwatch()
+  /// Since when the replay from the archive has stood at this position.
   var archiveReplay: (position: UInt64, since: Instant)?
   /// The `restore_command` has hung at this position.
   var archiveHungAt: UInt64?
-  /// Since then the disk has been full, while the server led or followed nobody.
-  var fullDisk: (role: CopyReport.Role, since: Instant)?
+  /// The role of a server with a full disk, while it leads or follows nobody.
+  var fullDisk: Stopwatch<CopyReport.Role> = Stopwatch()
   /// Of the data directory and the tablespaces.
   var diskProbes: [DiskProbe] = []
   /// A replayed lock on a catalog kept the last check of this standby from reading its state.
@@ -53,13 +64,13 @@ final class Session {
   /// Since then each of these replicas has streamed from this leader, and has not admitted its probes.
   var unreachableSince: [NodeName: Instant] = [:]
   /// The newest timeline's history file, as it was while this postmaster ran.
-  var historyFile: (postmaster: Int32, timeline: UInt32, bytes: [UInt8])?
+  var historyFile: (postmaster: Int32, name: String, bytes: [UInt8])?
   /// This postmaster has switched to a new segment for these missing ones.
   var switchedFor: (postmaster: Int32?, missing: String)?
   /// The last report of a leader.
   var leaderReport: CopyReport?
-  /// A transaction whose commit has waited for replicas since then.
-  var waitingCommit: (transaction: String, since: Instant)?
+  /// The oldest transaction whose commit waits for replicas.
+  var waitingCommit: Stopwatch<String> = Stopwatch()
   /// Locales of databases that this machine has.
   var knownLocales: Set<String> = []
   /// The marks at the last reconciliation.
@@ -102,10 +113,7 @@ final class Session {
     if notices.count < Self.maximumNoticeCount, !notices.contains(notice) { notices.append(notice) }
   }
 
-  func takeNotices() -> [String] {
-    defer { notices = [] }
-    return notices
-  }
+  func takeNotices() -> [String] { exchange(&notices, with: []) }
 
   func stateFile(in directory: String) -> StateFile {
     if let stateFile, stateFile.directory == directory { return stateFile }

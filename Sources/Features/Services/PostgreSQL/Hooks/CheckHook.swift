@@ -1,6 +1,5 @@
 // `check`: what the copy here is and holds. It writes a little on a leader, since only that finds a disk that hangs.
 
-internal import Glibc
 internal import Kernel
 internal import Primitives
 internal import Services
@@ -96,7 +95,7 @@ struct CheckHook {
       )
       return history
     }
-    let records: WALRecords = WALRecords(cluster.wal, programs: cluster.programs)
+    let records: WALRecords = WALRecords(cluster)
     var search: ForkSearch =
       known.flatMap { $0.search.stretch == stretch || $0.search.result != ForkSearch.Result.none ? $0.search : nil }
       ?? ForkSearch(

@@ -18,7 +18,7 @@ extension CheckHook {
     details.oldestPosition = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize)
     describeOverrides(&details)
     cluster.archive.describeArchive(&details)
-    for member in cluster.terms.members.keys where member != cluster.terms.node {
+    for member in cluster.peers.map(\.name) {
       details.signInErrors[member.text] = cluster.session.probes.lastingError(of: member)
       if cluster.session.probes.isPortClosed(at: member) {
         details.closedPorts = ((details.closedPorts ?? []) + [member.text]).sorted()
@@ -64,7 +64,7 @@ extension CheckHook {
       details.problems.append(
         "PostgreSQL rejected `postgresql.settings`, so the previous settings stay in effect: \(refused.error)")
     }
-    if AccessRules((try? Files.read(cluster.settingsFiles.accessFile)) ?? []).block.contains(AccessRules.localRule) {
+    if cluster.accessRules.block.contains(AccessRules.localRule) {
       details.notes.append(
         "Afloat added the rule '\(AccessRules.localRule)' to \(cluster.settingsFiles.accessFile) "
           + "so that it can connect to PostgreSQL"
@@ -109,10 +109,9 @@ extension CheckHook {
   /// Settings do not replicate, so the verdict compares these.
   private func describeLocalSettings(_ details: inout DatabaseDetails) {
     details.hasArchiveCommand = ["archive_command", "archive_library"].contains { cluster.settings[$0] ?? "" != "" }
-    let libraries = (cluster.settings["shared_preload_libraries"] ?? "").split(separator: ",").compactMap { word in
-      word.filter { !$0.isWhitespace && $0 != "\"" }.split(separator: "/").last.map { $0.replacing(".so", with: "") }
-    }
-    details.preloadedLibraries = libraries.prefix(DatabaseDetails.maximumNameCount).map { String($0) }
+    details.preloadedLibraries = ServerSettings.libraries(in: cluster.settings["shared_preload_libraries"])
+      .compactMap { $0.split(separator: "/").last?.replacing(".so", with: "") }
+      .prefix(DatabaseDetails.maximumNameCount).map { String($0) }
     // Afloat, a restore or an earlier life as a standby sets the others.
     let altered = cluster.settings.entries.filter { $0.file == cluster.settingsFiles.automaticFile }.map(\.name).filter
     { name in
@@ -139,11 +138,8 @@ extension CheckHook {
       from pg_stat_progress_basebackup join pg_stat_activity using (pid) where usename = '\(DebianCluster.role)'
       """)
     for row in copies {
-      guard let member = cluster.terms.members.first(where: { IPAddress($0.value) == row[0].flatMap { IPAddress($0) } })
-      else {
-        continue
-      }
-      details.copyProgress[member.key.text] = row[1].flatMap { Int($0) }
+      let member = cluster.terms.members.first { IPAddress($0.value) == row[0].flatMap { IPAddress($0) } }
+      if let member { details.copyProgress[member.key.text] = row[1].flatMap { Int($0) } }
     }
     let missing = cluster.slots.lostSlots.filter { name in !details.slots.contains { $0.name == name } }
     details.notes += missing.map { ReplicationSlots.loss(of: $0) }
@@ -165,10 +161,7 @@ extension CheckHook {
     let waiting = try connection.values(
       "select backend_xid from pg_stat_activity where wait_event = 'SyncRep' order by xact_start limit 1"
     ).first
-    if waiting != cluster.session.waitingCommit?.transaction {
-      cluster.session.waitingCommit = waiting.map { ($0, Clock.monotonic) }
-    }
-    if let since = cluster.session.waitingCommit?.since, Clock.monotonic >= since + Self.stallTime {
+    if cluster.session.waitingCommit.time(of: waiting) >= Self.stallTime {
       details.problems.append(
         "commits are stalled waiting for the synchronous replicas "
           + "(check the replicas; with synchronous_commit = remote_apply, slow WAL replay also blocks commits)")
@@ -201,9 +194,7 @@ extension CheckHook {
         "the user postgres cannot read \(cluster.data)/\(name) as a file, so a rewind or copy from this server may fail"
       )
     }
-    if cluster.settings["archive_library"] ?? "" != "",
-      ServerSettings.isSame(cluster.settings["archive_mode"] ?? "off", "on")
-    {
+    if cluster.settings["archive_library"] ?? "" != "", cluster.settings.isOn("archive_mode") {
       details.notes.append(
         "with archive_library, a change of leader can leave a gap in the WAL archive: set archive_mode = always")
     }
@@ -222,18 +213,14 @@ extension CheckHook {
 
   /// A part of the list would make the rest look missing.
   private var installedExtensions: [String]? {
-    let files: [String] = (try? Files.names(in: "/usr/share/postgresql/\(cluster.terms.version)/extension")) ?? []
-    let suffix: String = ".control"
-    let names: [String] = files.filter { $0.hasSuffix(suffix) && !$0.contains("--") }.map {
-      String($0.dropLast(suffix.count))
-    }
+    let names: [String] = Files.entries(of: "/usr/share/postgresql/\(cluster.terms.version)/extension")
+      .filter { $0.hasSuffix(".control") && !$0.contains("--") }.map { String($0.dropLast(".control".count)) }
     return (1...DatabaseDetails.maximumExtensionCount).contains(names.count) ? names.sorted() : nil
   }
 
   var fileThatForbidsWrites: String? {
-    cluster.settings.entry("default_transaction_read_only").flatMap {
-      ServerSettings.isSame($0.value, "on") ? $0.file : nil
-    }
+    let name: String = "default_transaction_read_only"
+    return cluster.settings.isOn(name) ? cluster.settings.entry(name)?.file : nil
   }
 
   /// Root often leaves a backup of a file there.
@@ -246,23 +233,13 @@ extension CheckHook {
 
   private static let stallTime = TimeSpan.seconds(5)
 
-  private func hasStalled(_ replay: ReplayState, _ report: CopyReport) -> Bool {
-    guard !replay.isHeld, report.isStreaming, report.history.map({ $0.end > replay.applied }) ?? false else {
-      cluster.session.stalledReplay = nil
-      return false
-    }
-    if cluster.session.stalledReplay?.position != replay.applied {
-      cluster.session.stalledReplay = (replay.applied, Clock.monotonic)
-    }
-    return cluster.session.stalledReplay.map { Clock.monotonic >= $0.since + Self.stallTime } ?? false
-  }
-
   private func describeReplica(_ report: CopyReport, _ connection: Connection, _ details: inout DatabaseDetails)
     throws(HookEnd)
   {
     let replay = try ReplayState(connection)
     details.replayedPosition = replay.applied
-    if hasStalled(replay, report) {
+    let hasWork: Bool = !replay.isHeld && report.isStreaming && report.history?.end ?? 0 > replay.applied
+    if cluster.session.stalledReplay.time(of: hasWork ? replay.applied : nil) >= Self.stallTime {
       details.problems.append("WAL replay has stalled, which would delay a failover to this replica")
     }
     let isFarBehind = report.history.map { $0.end - $0.applied > Self.longReplay } ?? false

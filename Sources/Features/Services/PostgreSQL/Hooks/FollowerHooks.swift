@@ -19,7 +19,7 @@ extension RoleHooks {
       guard cluster.hasData else { throw .rebuild("there is no data in \(cluster.data)") }
       try cluster.settingsFiles.setSource(nil)
       try UnitRequest.yield.send()
-      try cluster.process.startFollowing()
+      try cluster.process.startFollowing(nil)
     }
     if isClosedStandby { return try followWhileClosed(peer) }
     let connection = try cluster.connect()
@@ -43,10 +43,7 @@ extension RoleHooks {
     let replica = cluster.localReplica(report)
     let remote = try peer.connect()
     let other = try ServerState(remote)
-    guard own.identity == other.identity else {
-      throw cluster.checkHook.holdsUserData
-        ? Self.foreignData(peer.name) : .rebuild(Self.message(for: .foreign, peer.name))
-    }
+    guard own.identity == other.identity else { throw refusal(.foreign, of: peer) }
     guard let replica else {
       try endConflictingQueries(cluster.connect())
       try endHungArchiveReplay()
@@ -54,7 +51,7 @@ extension RoleHooks {
     }
     let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
     if relation == .tooOld { try catchUpFromArchive(at: replica.history.applied, behind: peer) }
-    guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
+    guard relation == .canFollow else { throw refusal(relation, of: peer) }
     // A restored leader that caught up here would look as if it had lost nothing, although an absent replica may have more.
     if !other.isLeader, other.marks.stretches.last?.term?.node == cluster.terms.node, other.end > replica.history.end {
       throw .tryAgain("\(peer.name) has more of this node's own WAL, so this node waits for a leader")
@@ -106,9 +103,11 @@ extension RoleHooks {
     throw .tryAgain("restore_command hangs")
   }
 
-  static func foreignData(_ leader: NodeName) -> HookEnd {
-    .notHere(
-      "\(message(for: .foreign, leader)); Afloat will not overwrite the local database, because it holds user data")
+  /// Data that somebody uses is replaced only by a later state of itself.
+  func refusal(_ relation: LocalReplica.Relation, of leader: Peer) -> HookEnd {
+    let reason: String = Self.message(for: relation, leader.name)
+    guard relation == .foreign, cluster.checkHook.holdsUserData else { return .rebuild(reason) }
+    return .notHere("\(reason); Afloat will not overwrite the local database, because it holds user data")
   }
 
   static func message(for relation: LocalReplica.Relation, _ leader: NodeName) -> String {

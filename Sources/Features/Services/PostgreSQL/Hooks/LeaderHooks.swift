@@ -13,32 +13,28 @@ struct RoleHooks {
     guard let term = cluster.terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
     try cluster.settingsFiles.prepare()
     if cluster.postmaster == nil {
-      throw .tryAgain(
-        "PostgreSQL is not running, so it cannot be promoted until the demote hook has started it as a replica")
+      throw .tryAgain("PostgreSQL is not running, so it cannot be promoted until it has started as a replica")
     }
     if cluster.runsAsFollower, cluster.wal.unfinishedSegment != nil {
       try cluster.process.stop(inOrder: false)
-      try cluster.settingsFiles.setSource(nil)
-      try cluster.process.startFollowing()
+      try cluster.process.startFollowing(nil)
     }
-    if cluster.runsAsFollower { try? cluster.slots.expectOwnSlots() }
+    // The last leader may have failed before this node saw it, and its slots came from here.
+    if cluster.runsAsFollower {
+      try? cluster.stateFile.update { $0.expectedSlots = Set($0.expectedSlots + $0.ownSlots).sorted() }
+    }
     let wasClosed = isClosedStandby
     if wasClosed { try promoteWhileClosed() }
     let state = try ServerState(cluster.connect())
     let isFirstStart = cluster.terms.firstTerm == term
-    if state.isLeader {
-      if wasClosed, state.marks.stretches.last?.term?.node != cluster.terms.node {
-        try cluster.slots.dropLeadersSlots(cluster.connect())
-      }
-      if state.marks.areInherited || isFirstStart, !cluster.terms.isPaused, try needsRestart(cluster.connect()) {
-        try restart()
-      }
-    } else {
-      if state.marks.stretches.last?.term?.node != cluster.terms.node {
-        try cluster.slots.dropLeadersSlots(cluster.connect())
-      }
+    if wasClosed || !state.isLeader, state.marks.stretches.last?.term?.node != cluster.terms.node {
+      try cluster.slots.dropLeadersSlots(cluster.connect())
+    }
+    var mayLackSettings: Bool = (state.marks.areInherited || isFirstStart) && !cluster.terms.isPaused
+    if !state.isLeader {
       try cluster.slots.adoptTransferredSlots()
-      let hadRaised: Bool = cluster.settingsFiles.hasRaisedLimits
+      // At the first start no client and no replica is there yet, so a lowered limit can come into force.
+      mayLackSettings = cluster.settingsFiles.hasRaisedLimits && (state.marks.stretches.isEmpty || isFirstStart)
       let needsArchive: Bool = cluster.settingsFiles.archiveHasNextTimeline
       try cluster.settingsFiles.enforce(limits: [:], hidesArchive: !needsArchive)
       if needsArchive {
@@ -46,18 +42,15 @@ struct RoleHooks {
           until: "current_setting('restore_command') !~ '^false #'", within: .milliseconds(200))
       }
       try endRecovery(cluster.connect())
-      // At the first start no client and no replica is there yet, so a lowered limit can come into force.
-      if hadRaised, state.marks.stretches.isEmpty || isFirstStart, try needsRestart(cluster.connect()) {
-        try restart()
-      }
     }
+    if mayLackSettings, try needsRestart(cluster.connect()) { try restart() }
     if try !cluster.connect().holds("current_database() = 'postgres'") {
       try cluster.checkHook.restoreDatabase(cluster.connect())
     }
     let connection = try cluster.connect()
     if cluster.terms.lossAccepted == term { try cluster.slots.dropUnsoundSlots(connection) }
     cluster.forgetBeingAhead()
-    try cluster.slots.forgetLeadersSlots()
+    try cluster.stateFile.update { $0.leadersSlots = [] }
     try mark(connection, term)
     if !cluster.terms.isPaused { try? cluster.starts.keepStandby() }
   }
@@ -123,8 +116,7 @@ struct RoleHooks {
     }
     try UnitRequest.yield.send()
     try cluster.process.stop(inOrder: false)
-    try cluster.settingsFiles.setSource(nil)
-    try cluster.process.startFollowing()
+    try cluster.process.startFollowing(nil)
     return nil
   }
 
@@ -138,10 +130,7 @@ struct RoleHooks {
       throw .notHere("PostgreSQL would not start again: \(error)")
     }
     try cluster.process.stop(inOrder: true, within: .seconds(60))
-    guard isLeader else {
-      try cluster.settingsFiles.setSource(nil)
-      return try cluster.process.startFollowing()
-    }
+    guard isLeader else { return try cluster.process.startFollowing(nil) }
     try cluster.settingsFiles.enforce(limits: [:])
     try cluster.archive.keepArchiveBacklog()
     try cluster.starts.removeSignal()
@@ -169,24 +158,15 @@ struct RoleHooks {
     guard try connection.wait(until: "not exists(\(differing) \(physical))", within: .seconds(2)) else {
       throw .tryAgain("the replicas' connections have not applied synchronous_standby_names yet")
     }
-    if count > 0, let end: UInt64 = cluster.session.promotedEnd { waitForReplicas(count, at: end, connection) }
+    // The gate opens at the first report in which enough replicas have the new term's mark. A later check would see that later.
+    if count > 0, let end: UInt64 = cluster.session.promotedEnd {
+      _ = try? retry(.milliseconds(200), every: 3) {
+        try cluster.checkHook.streams(connection).count { $0.flushed >= end } >= count
+      }
+    }
     guard count > 0, !commitsWait else { return }
     // The postmaster takes a connection after it has told every process, and the checkpointer reads the files between checkpoints.
     try cluster.connectAnew().ask("checkpoint")
     try setAcknowledging(names, isKnown: true)
-  }
-
-  /// The agent's checks take over after this time.
-  private static let replicaWaitTime: TimeSpan = .milliseconds(200)
-
-  /// The gate opens at the first report in which enough replicas have the new term's mark. A later check would see that later.
-  private func waitForReplicas(_ count: Int, at end: UInt64, _ connection: Connection) {
-    let deadline: Instant = Clock.monotonic + Self.replicaWaitTime
-    while Clock.monotonic < deadline,
-      let streams: [ReplicaNames.Stream] = try? cluster.checkHook.streams(connection),
-      streams.count(where: { $0.flushed >= end }) < count
-    {
-      Threads.sleep(.milliseconds(3))
-    }
   }
 }

@@ -46,20 +46,17 @@ extension DataCopy {
     // Without a permit the copy waits for `follow`.
     if let copiedStart { try? cluster.permitStream(from: peer, comparedAt: copiedStart, within: Self.replayTimeout) }
     try putBackOwnFiles()
-    try cluster.settingsFiles.setSource(peer)
     // A large copy replays for long before it answers.
-    do { try cluster.process.startFollowing() } catch { if !cluster.runsAsFollower { throw error } }
+    do { try cluster.process.startFollowing(peer) } catch { if !cluster.runsAsFollower { throw error } }
   }
 
   /// True if the data here follows the leader without a new copy. False: it may be replaced, and its own WAL is kept.
   private func catchUp(with peer: Peer) throws(HookEnd) -> Bool {
     let remote = try peer.connect()
     // The record is chosen while the leader is being promoted, and data is compared with a finished leader only.
-    let deadline = Clock.monotonic + .seconds(5)
-    while try !isMarkedLeader(ServerState(remote), peer) {
-      guard Clock.monotonic < deadline else { throw .tryAgain("\(peer.name) is not the leader yet") }
-      Threads.sleep(.milliseconds(20))
-    }
+    guard
+      try retry(.seconds(5), every: 20, until: { () throws(HookEnd) in try isMarkedLeader(ServerState(remote), peer) })
+    else { throw .tryAgain("\(peer.name) is not the leader yet") }
     let replica = (try? cluster.checkHook.report()).flatMap(cluster.localReplica)
     let other = try ServerState(remote)
     guard let control = ControlFile(in: cluster.data) else {
@@ -72,8 +69,7 @@ extension DataCopy {
       return false
     }
     guard control.identity == other.identity else {
-      // Data that somebody uses is replaced by a later state of itself only.
-      if cluster.checkHook.holdsUserData { throw RoleHooks.foreignData(peer.name) }
+      if cluster.checkHook.holdsUserData { throw cluster.roles.refusal(.foreign, of: peer) }
       return false
     }
     if isTorn {
@@ -114,7 +110,7 @@ extension DataCopy {
     }
     // A server that has only received WAL has nothing but what its marks say.
     guard !cluster.terms.mayDiscard, relation == .diverged || cluster.state.keepsWALForRewind else { return }
-    guard try OwnWrites(cluster, replica.history).exist(beside: leader, remote) else { return }
+    guard try OwnWrites(cluster: cluster, history: replica.history).exist(beside: leader, remote) else { return }
     cluster.session.ownWritesAt = replica.history.applied
     throw .notHere("this node has writes that were made outside Afloat's control, and \(peer.name) lacks them")
   }

@@ -19,17 +19,18 @@ extension CheckHook {
     }
     attempt { try cluster.process.stopIfNobodyGetsIn(connection) }
     if report.isStreaming { attempt { try cluster.process.renewReceiverIfWALIsGone(report, connection) } }
-    if report.role == .leader || report.isStreaming { attempt { try cluster.process.keepHistoryFile() } }
     if report.isStreaming || report.role == .leader {
+      attempt { try cluster.process.keepHistoryFile() }
       attempt { try cluster.settingsFiles.enforce(limits: [:], hidesArchive: true) }
     }
-    attempt { try cluster.dataCopy.rememberWALDisk() }
+    cluster.dataCopy.ownLostAndFound()
     if let history = report.history, cluster.settings["recovery_min_apply_delay"] ?? "0" == "0" {
       attempt { try cluster.saveMarks(history, connection) }
     }
     attempt {
       // The next `prepare` applies it.
       try cluster.stateFile.update {
+        $0.walDisk = Files.isLink(cluster.wal.path) ? try? Files.resolved(cluster.wal.path) : nil
         $0.keepsWALForRewind =
           report.role == .leader ? !cluster.terms.isLeading : !report.isStreaming && $0.keepsWALForRewind
       }
@@ -45,8 +46,10 @@ extension CheckHook {
       attempt { try cluster.process.checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
       attempt { try cluster.slots.inherit(connection) }
-      attempt { try cluster.slots.rememberOwnSlots() }
-      attempt { try cluster.slots.remember(physicalSlots: PhysicalSlot.all(on: connection)) }
+      attempt { try cluster.stateFile.update { $0.ownSlots = cluster.slots.logicalSlotFiles.map(\.name) } }
+      if let physical: [PhysicalSlot] = try? PhysicalSlot.all(on: connection) {
+        attempt { try cluster.stateFile.update { $0.physicalSlots = physical.map(\.name) } }
+      }
       attempt { try cluster.archive.archiveAsLeader(connection) }
     } else {
       cluster.session.storedPassword = nil
@@ -222,8 +225,6 @@ extension CheckHook {
   /// A leader probes too: nobody else would try the port of its only replica.
   func probePeers(comparing replica: LocalReplica?) {
     let leader = leaderPeer
-    for peer in cluster.terms.members.keys.compactMap({ try? cluster.peer($0.text) }) {
-      cluster.session.probes.refresh(peer, comparing: peer == leader ? replica : nil)
-    }
+    for peer in cluster.peers { cluster.session.probes.refresh(peer, comparing: peer == leader ? replica : nil) }
   }
 }

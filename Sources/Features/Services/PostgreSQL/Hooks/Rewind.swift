@@ -80,16 +80,16 @@ extension DataCopy {
 
   /// Each file grows to the size of the leader's, and files that the leader lacks go only afterwards.
   private func checkRoom(forRewindFrom leader: Connection) throws(HookEnd) {
-    let files: [[String?]]? = try? leader.ask(
+    let files: [[String?]] = try leader.ask(
       """
       with recursive files (path, size, isdir) as (select '.', 0::bigint, true union all
         select path || '/' || name, file.size, file.isdir from (select path from files where isdir offset 0) directories,
           pg_ls_dir(path, true, false) name, pg_stat_file(path || '/' || name, true) file
-        where name !~ '^pgsql_tmp|^pg_replslot$')
+        where name !~ '^pgsql_tmp|^pg_replslot$|^lost[+]found$')
       select path, size from files where not isdir
       """)
     var needs: [String: UInt64] = [:]
-    for row in files ?? [] {
+    for row in files {
       let (path, size) = (cluster.data + (row[0] ?? "").dropFirst(), Int(row[1] ?? "") ?? 0)
       var directory: String = Files.parent(of: path)
       while directory != cluster.data, access(directory, W_OK) != 0 { directory = Files.parent(of: directory) }
@@ -139,25 +139,25 @@ extension DataCopy {
   // MARK: The WAL before the fork
 
   /// `pg_rewind` removes the segments that the leader lacks, although the replay may begin in them. An open file outlasts that.
-  private func openSegments(before fork: UInt64) -> [OpenSegment] {
-    let size = cluster.wal.segmentSize
-    let history = cluster.wal.history
+  private func openSegments(before fork: UInt64) -> [(Segment, OpenFile)] {
+    let (size, history) = (cluster.wal.segmentSize, cluster.wal.history)
     return cluster.wal.segments.filter { $0.start(size: size) + size <= fork && history.needs($0, size: size) }
-      .compactMap { OpenSegment($0, in: cluster.wal) }
+      .compactMap { segment in OpenFile("\(cluster.wal.path)/\(segment.name)").map { (segment, $0) } }
   }
 
   /// An open file keeps its room on the disk, so each is closed as soon as possible.
-  private func restore(_ earlier: inout [OpenSegment]) throws(HookEnd) {
+  private func restore(_ earlier: inout [(Segment, OpenFile)]) throws(HookEnd) {
     defer { earlier = [] }
     let label = Files.lines(of: "\(cluster.data)/backup_label").first { $0.hasPrefix("START WAL LOCATION: ") }
     guard let start = label?.split(separator: " ").dropFirst(3).first.flatMap({ UInt64(lsn: $0) }) else { return }
     let size = cluster.wal.segmentSize
-    earlier.removeAll { $0.segment.start(size: size) + size <= start }
-    while let open = earlier.popLast() {
-      let path = "\(cluster.wal.path)/\(open.segment.name)"
-      guard !Files.exists(path) else { continue }
-      try cluster.write("\(cluster.wal.path)/archive_status/\(open.segment.name).done", "")
-      try Files.update(path, with: open.content(size: size), mode: 0o600)
+    earlier.removeAll { $0.0.start(size: size) + size <= start }
+    while let (segment, file) = earlier.popLast() {
+      guard !Files.exists("\(cluster.wal.path)/\(segment.name)") else { continue }
+      let content: [UInt8] = file.read(Int(size), at: 0)
+      guard content.count == size else { throw .tryAgain("cannot read the WAL file \(segment.name)") }
+      try cluster.write("\(cluster.wal.path)/archive_status/\(segment.name).done", "")
+      try Files.update("\(cluster.wal.path)/\(segment.name)", with: content, mode: 0o600)
     }
     guard cluster.wal.segments.contains(where: { $0.name.hasSuffix(Segment.number(of: start, size: size)) }) else {
       throw .rebuild("no node has the WAL of the last common checkpoint")
@@ -169,9 +169,8 @@ extension DataCopy {
     // No `follow` renews the permit meanwhile. A leader loses its role only with its process.
     try cluster.permitStream(from: peer, comparedAt: start, within: Self.replayTimeout)
     try putBackOwnFiles()
-    try cluster.settingsFiles.setSource(peer)
     let (deadline, earlierStarts) = (Clock.monotonic + Self.replayTimeout, cluster.session.startCount)
-    do throws(HookEnd) { try cluster.process.startFollowing() } catch {
+    do throws(HookEnd) { try cluster.process.startFollowing(peer) } catch {
       guard cluster.session.startCount > earlierStarts else { throw error }
       repeat {
         guard cluster.postmaster != nil, Clock.monotonic < deadline else {

@@ -1,6 +1,5 @@
 // Runs `archive_command` and `restore_command` as the server would: in its directory, and with its environment.
 
-internal import Kernel
 internal import Primitives
 
 struct ArchiveShell: Sendable {
@@ -21,12 +20,7 @@ struct ArchiveShell: Sendable {
 
   /// As PostgreSQL does: `%p` is the path, `%f` the name, and `%%` a percent sign.
   static func expand(_ command: String, name: String, path: String) -> String {
-    var (text, rest) = ("", command[...])
-    while let character = rest.popFirst() {
-      let replacement = character == "%" ? ["p": path, "f": name, "%": "%"][rest.prefix(1)] : nil
-      if replacement != nil { rest.removeFirst() }
-      text += replacement ?? String(character)
-    }
-    return text
+    command.split(separator: "%%", omittingEmptySubsequences: false)
+      .map { $0.replacing("%f", with: name).replacing("%p", with: path) }.joined(separator: "%")
   }
 }

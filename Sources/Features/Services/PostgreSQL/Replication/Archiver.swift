@@ -45,12 +45,7 @@ final class Archiver: Sendable {
   var failures: [String: Failure] { state.withLock { $0.failures } }
 
   /// The files that were given up without proof since the last call.
-  func takePresumedDuplicates() -> [String] {
-    state.withLock { state in
-      defer { state.presumedDuplicates = [] }
-      return state.presumedDuplicates
-    }
-  }
+  func takePresumedDuplicates() -> [String] { state.withLock { exchange(&$0.presumedDuplicates, with: []) } }
 
   /// The archive was unavailable until this time, so earlier failures say nothing about single files.
   func forgetFailures(until time: Int64) {
@@ -81,8 +76,7 @@ final class Archiver: Sendable {
   /// Returns when no command reads WAL files any more.
   func stop() {
     state.withLock { $0.isCancelled = true }
-    let deadline = Clock.monotonic + Self.timeout
-    while state.withLock({ $0.isRunning }), Clock.monotonic < deadline { Threads.sleep(.milliseconds(20)) }
+    retry(Self.timeout, every: 20) { state.withLock { !$0.isRunning } }
   }
 
   private func work(_ jobs: [Job], _ commands: Commands) {

@@ -6,11 +6,6 @@ internal import Kernel
 internal import Primitives
 
 extension DataCopy {
-  private static let tlsSettings = [
-    "ssl_cert_file": "server.crt", "ssl_key_file": "server.key", "ssl_ca_file": "", "ssl_crl_file": "",
-    "ssl_dh_params_file": "",
-  ]
-
   /// Older directories of logs are removed. A failed rewind and the copy after it make one each.
   private static let maximumLogCount = 4
 
@@ -18,7 +13,7 @@ extension DataCopy {
   var aside: String { "\(cluster.store)/own-files" }
 
   /// By their paths below the data directory.
-  var tlsFiles: [String] { Self.tlsSettings.compactMap { pathBelowData(cluster.settings[$0.key] ?? $0.value) } }
+  var tlsFiles: [String] { cluster.settings.tlsFiles.compactMap { pathBelowData($0.path) } }
 
   static func isPostgreSQLs(_ name: String) -> Bool {
     let top: Substring = name.prefix { $0 != "/" }
@@ -26,12 +21,23 @@ extension DataCopy {
       || top.hasPrefix("pg_") && !["pg_log", "pg_stat_tmp"].contains(top) && !top.contains(".")
   }
 
+  /// The data directory, the WAL directory and the tablespaces.
+  private var places: [String] {
+    (["", "pg_wal/"] + Files.entries(of: "\(cluster.data)/pg_tblspc").map { "pg_tblspc/\($0)/" })
+      .map { "\(cluster.data)/\($0)" }.filter(Files.exists)
+  }
+
+  /// `pg_rewind` fails at root's `lost+found` on either node, so an empty one is made anew for the user postgres.
+  func ownLostAndFound() {
+    for path in places.map({ $0 + "lost+found" }) where access(path, R_OK) != 0 && rmdir(path) == 0 {
+      mkdir(path, 0o700)
+    }
+  }
+
   /// `pg_rewind` handles only directories and regular files that it may write, and finds out too late. This makes all of them
   /// writable. Returns the links and special files that are not PostgreSQL's.
   func prepareOddFiles() throws(HookEnd) -> [String] {
-    let places: [String] =
-      (["", "pg_wal/"] + Files.entries(of: "\(cluster.data)/pg_tblspc").map { "pg_tblspc/\($0)/" })
-      .map { "\(cluster.data)/\($0)" }.filter(Files.exists)
+    ownLostAndFound()
     let search: String = """
       -mindepth 1 -name lost+found -prune -o ( -uid \(geteuid()) ( -type d ! -perm -700 -o -type f ! -perm -600 ) \
       -exec chmod u+rwX {} ; , ( ! -type f ! -type d -o ! -writable -o ! -readable ) -prune -print0 )
@@ -58,7 +64,7 @@ extension DataCopy {
   func setAside(_ names: [String]) throws(HookEnd) {
     try Files.makeOwnDirectory(aside)
     for name in Set(names).sorted() {
-      let (path, kept) = ("\(cluster.data)/\(name)", "\(aside)/\(Array(name.utf8).hexadecimal)")
+      let (path, kept) = ("\(cluster.data)/\(name)", "\(aside)/\(Hexadecimal.text(name.utf8).uppercased())")
       if Files.status(of: path) != nil, Files.status(of: kept) == nil { try moveAcrossDisks(path, to: kept) }
     }
   }
@@ -67,7 +73,7 @@ extension DataCopy {
   func putBackOwnFiles() throws(HookEnd) {
     guard cluster.state.phase != .torn, !isSwapping, cluster.hasData else { return }
     for entry in Files.entries(of: aside) {
-      guard let name: [UInt8] = [UInt8](hexadecimal: entry) else { continue }
+      guard let name: [UInt8] = Hexadecimal.bytes(entry.lowercased()) else { continue }
       let path: String = "\(cluster.data)/\(String(decoding: name, as: UTF8.self))"
       try Files.makeOwnDirectory(Files.parent(of: path))
       try cluster.remove([path])
@@ -95,7 +101,7 @@ extension DataCopy {
 
   /// The logs tell why a former leader failed. The server must be stopped.
   func setLogsAside() {
-    guard ServerSettings.isSame(cluster.settings["logging_collector"] ?? "off", "on"),
+    guard cluster.settings.isOn("logging_collector"),
       let name = pathBelowData(cluster.settings["log_directory"] ?? "log"), !name.contains("/"),
       !Self.isPostgreSQLs(name),
       !Files.entries(of: "\(cluster.data)/\(name)").isEmpty

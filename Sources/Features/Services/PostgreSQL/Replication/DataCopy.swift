@@ -5,12 +5,6 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-struct CopyPlaces {
-  /// For `pg_basebackup`.
-  var arguments: [String] = []
-  var staging: [String] = []
-}
-
 struct DataCopy {
   let cluster: DebianCluster
 
@@ -22,12 +16,6 @@ struct DataCopy {
   private var movingMark: String { "\(cluster.data)/afloat.moving" }
 
   var isSwapping: Bool { Files.exists(swapMark) || Files.exists(movingMark) }
-
-  func rememberWALDisk() throws(HookEnd) {
-    try cluster.stateFile.update {
-      $0.walDisk = Files.isLink(cluster.wal.path) ? try? Files.resolved(cluster.wal.path) : nil
-    }
-  }
 
   /// Mount points below the data directory, relative to it.
   private var mounts: [String] {
@@ -44,7 +32,8 @@ struct DataCopy {
 
   // MARK: Obstacles
 
-  func placesOfCopy(from leader: Connection) throws(HookEnd) -> CopyPlaces {
+  /// The arguments are for `pg_basebackup`.
+  func placesOfCopy(from leader: Connection) throws(HookEnd) -> (arguments: [String], staging: [String]) {
     // An operator may have removed the folder itself. Without the one above it, a disk is missing.
     mkdir(cluster.data, 0o700)
     if Files.status(of: cluster.wal.path) == nil, let disk = cluster.state.walDisk, Files.exists(disk) {
@@ -54,33 +43,32 @@ struct DataCopy {
       throw .notHere(
         "\(cluster.data)/\(name) is a link or a mount point, which a rebuild cannot preserve: use a tablespace instead")
     }
-    var places = CopyPlaces(arguments: ["--pgdata=\(newData)"])
+    var arguments: [String] = ["--pgdata=\(newData)"]
     var needs = [(directory: cluster.data, bytes: size(of: "pg_default", leader))]
     if attachments.contains("pg_wal") {
       guard let disk = try? Files.resolved(cluster.wal.path) else {
         throw .notHere("the symlink \(cluster.wal.path) is broken: is its disk mounted?")
       }
-      places.arguments.append("--waldir=\(disk)/\(Self.staged)")
+      arguments.append("--waldir=\(disk)/\(Self.staged)")
       needs.append((disk, 0))
     }
     for row in try leader.ask("select spcname, pg_tablespace_location(oid) from pg_tablespace where oid >= 16384") {
       guard let name = row[0], let location = row[1], location.hasPrefix("/") else { continue }
       try checkTablespace(name, at: location)
       let escaped = location.replacing("=", with: "\\=")
-      places.arguments.append("--tablespace-mapping=\(escaped)=\(escaped)/\(Self.staged)")
+      arguments.append("--tablespace-mapping=\(escaped)=\(escaped)/\(Self.staged)")
       needs.append((location, size(of: name, leader)))
     }
-    places.staging = needs.map { "\($0.directory)/\(Self.staged)" }
-    try cluster.remove(places.staging)
+    let staging: [String] = needs.map { "\($0.directory)/\(Self.staged)" }
+    try cluster.remove(staging)
     try Files.makeOwnDirectory(cluster.store)
     try checkRoom(needs + [(cluster.store, 0)], for: "a rebuild", or: ", or delete this replica's old data")
-    return places
+    return (arguments, staging)
   }
 
   /// 0 where the leader does not tell.
   private func size(of tablespace: String, _ leader: Connection) -> UInt64 {
-    let name = tablespace.unicodeScalars.map { $0 == "'" ? "''" : String($0) }.joined()
-    return (try? leader.row("select pg_tablespace_size('\(name)')")).flatMap { UInt64($0[0]) } ?? 0
+    (try? leader.row("select pg_tablespace_size(E'\(tablespace.escaping(with: "'"))')")).flatMap { UInt64($0[0]) } ?? 0
   }
 
   /// The directories of this major version in a tablespace's location, which other versions may share.

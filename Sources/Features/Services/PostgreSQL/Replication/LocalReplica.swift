@@ -34,7 +34,7 @@ struct WALSample: Sendable {
       from pg_ls_waldir() where name ~ '^[0-9A-F]{8}\(Segment.number(of: start, size: segmentSize))$'
       having encode(pg_read_binary_file('pg_wal/' || max(name collate "C"), 0, 2, true), 'hex') <> '0000'
       """)
-    return found.first.flatMap { [UInt8](hexadecimal: $0) }.map { $0 == bytes }
+    return found.first.flatMap { Hexadecimal.bytes($0) }.map { $0 == bytes }
   }
 }
 

@@ -1,6 +1,5 @@
 // Whether the server here committed anything outside the service's terms that the leader lacks. The WAL tells.
 
-internal import Kernel
 internal import Primitives
 internal import Services
 
@@ -8,14 +7,9 @@ struct OwnWrites {
   /// A record's header ends with its checksum, so this much of it identifies the record.
   private static let headerSize: UInt64 = 24
 
-  private let cluster: DebianCluster
-  private let history: History
-  private let records: WALRecords
-
-  init(_ cluster: DebianCluster, _ history: History) {
-    (self.cluster, self.history) = (cluster, history)
-    records = WALRecords(cluster.wal, programs: cluster.programs)
-  }
+  let cluster: DebianCluster
+  let history: History
+  private var records: WALRecords { WALRecords(cluster) }
 
   func exist(beside leader: ServerState, _ remote: Connection) throws(HookEnd) -> Bool {
     func isShared(before position: UInt64) throws(HookEnd) -> Bool? {

@@ -23,7 +23,7 @@ struct RemoteWAL {
     }
     (self.end, self.size) = (end, size)
     history = TimelineHistory(
-      timeline: timeline, text: String(decoding: [UInt8](hexadecimal: row[3]) ?? [], as: UTF8.self))
+      timeline: timeline, text: String(decoding: Hexadecimal.bytes(row[3]) ?? [], as: UTF8.self))
     // A server creates its current segment anew when somebody has removed it, with zeros where the WAL was.
     let first = position < end ? Segment.number(of: position, size: size) : "none"
     files = Set(

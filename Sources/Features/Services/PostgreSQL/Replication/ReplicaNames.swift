@@ -23,7 +23,7 @@ package struct ReplicaNames {
   /// The hash tells apart names that differ only in case, in punctuation or near their end.
   package static func generated(_ node: NodeName) -> String {
     let hash: [UInt8] = Array(node.text.utf8).withUnsafeBytes(AuthenticationKey(bytes: Array(prefix.utf8)).digest).bytes
-    return "\(plainSlot(node).prefix(50))_\(Array(hash.prefix(6)).hexadecimal.lowercased())"
+    return "\(plainSlot(node).prefix(50))_\(Hexadecimal.text(hash.prefix(6)))"
   }
 
   static func plainSlot(_ node: NodeName) -> String {

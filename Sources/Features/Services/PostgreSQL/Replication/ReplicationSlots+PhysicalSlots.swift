@@ -33,10 +33,6 @@ struct PhysicalSlot: Sendable {
 }
 
 extension ReplicationSlots {
-  func remember(physicalSlots slots: [PhysicalSlot]) throws(HookEnd) {
-    try cluster.stateFile.update { $0.physicalSlots = slots.map(\.name) }
-  }
-
   // MARK: The slot of an adopted standby
 
   /// Before Afloat's first change to a standby.
@@ -54,10 +50,9 @@ extension ReplicationSlots {
         "exists(select from pg_stat_wal_receiver where slot_name ~ '^afloat_' and status = 'streaming')")
     else { return }
     try cluster.stateFile.update { $0.formerSlot = nil }
-    for member in cluster.terms.members.keys where member != cluster.terms.node {
-      guard let remote = try? cluster.peer(member.text).connect(), drop(slot: name, remote) else { continue }
+    for peer in cluster.peers where (try? drop(slot: name, peer.connect())) == true {
       cluster.session.notify(
-        "dropped the slot \(name) on \(member): this replica now uses Afloat's own replication slot")
+        "dropped the slot \(name) on \(peer.name): this replica now uses Afloat's own replication slot")
     }
   }
 
@@ -80,7 +75,7 @@ extension ReplicationSlots {
         ?? known.contains(slot.name)
       if isStale, drop(slot: slot.name, connection) { here.removeAll { $0.name == slot.name } }
     }
-    try remember(physicalSlots: leaders)
+    try cluster.stateFile.update { $0.physicalSlots = leaders.map(\.name) }
     for slot in leaders {
       guard let own = here.first(where: { $0.name == slot.name }) else {
         try connection.ask("select pg_create_physical_replication_slot('\(slot.name)', \(slot.position != nil))")

@@ -51,7 +51,7 @@ extension ReplicationSlots {
     try cluster.stateFile.update { $0.leadersSlots = kept.map(\.name) }
     for slot in kept { try install(slot) }
     try noteLost(offered.map(\.name).filter { name in !kept.contains { $0.name == name } })
-    try cluster.process.startFollowing()
+    try cluster.process.startFollowing(nil)
   }
 
   private func install(_ slot: TransferredSlot) throws(HookEnd) {
@@ -74,14 +74,13 @@ struct TransferredSlot {
 
   /// `NAME:STATE` or `NAME:STATE:FILE:SNAPSHOT`.
   var word: String {
-    ([name, state.bytes.hexadecimal] + (snapshot.map { [$0.name, $0.bytes.hexadecimal] } ?? [])).joined(separator: ":")
+    ([name, Hexadecimal.text(state.bytes)] + (snapshot.map { [$0.name, Hexadecimal.text($0.bytes)] } ?? [])).joined(
+      separator: ":")
   }
 
   /// Of `16-B374D848.snap`.
   static func position(ofSnapshot name: String) -> UInt64? {
-    let halves = name.dropLast(5).split(separator: "-").map { UInt32($0, radix: 16).map(UInt64.init) }
-    guard name.hasSuffix(".snap"), halves.count == 2, let high = halves[0], let low = halves[1] else { return nil }
-    return high << 32 | low
+    name.hasSuffix(".snap") ? UInt64(lsn: name.dropLast(5).replacing("-", with: "/")) : nil
   }
 }
 
@@ -89,11 +88,13 @@ extension TransferredSlot {
   init?(word: Substring) {
     let parts = word.split(separator: ":").map(String.init)
     guard parts.count == 2 || parts.count == 4, SlotFile.isName(parts[0]),
-      let state = [UInt8](hexadecimal: parts[1]).flatMap(SlotFile.init)
+      let state = Hexadecimal.bytes(parts[1].lowercased()).flatMap(SlotFile.init)
     else { return nil }
     self.init(name: parts[0], state: state)
     guard parts.count == 4 else { return }
-    guard Self.position(ofSnapshot: parts[2]) != nil, let bytes = [UInt8](hexadecimal: parts[3]) else { return nil }
+    guard Self.position(ofSnapshot: parts[2]) != nil, let bytes = Hexadecimal.bytes(parts[3].lowercased()) else {
+      return nil
+    }
     snapshot = (parts[2], bytes)
   }
 }

@@ -1,6 +1,5 @@
 // Replication slots: one physical slot for each member, and the logical slots of consumers, which do not replicate.
 
-internal import Glibc
 internal import Kernel
 internal import Primitives
 
@@ -13,7 +12,7 @@ struct ReplicationSlots {
       """
       select slot_name, active, restart_lsn is null, wal_status = 'lost' from pg_replication_slots where slot_type = 'physical'
       """)
-    let wanted = cluster.terms.members.keys.filter { $0 != cluster.terms.node }.map(cluster.names.slot)
+    let wanted = cluster.peers.map { cluster.names.slot(of: $0.name) }
     for slot in there.compactMap({ $0[0] }) where slot.hasPrefix(ReplicaNames.prefix) && !wanted.contains(slot) {
       drop(slot: slot, connection)
     }
@@ -42,28 +41,19 @@ struct ReplicationSlots {
   var logicalSlotFiles: [(name: String, state: SlotFile)] {
     Files.entries(of: "\(cluster.data)/pg_replslot").sorted().compactMap { name in
       guard SlotFile.isName(name), let bytes = try? Files.read("\(cluster.data)/pg_replslot/\(name)/state", limit: 4096)
-      else {
-        return nil
-      }
+      else { return nil }
       return SlotFile(logical: bytes).map { (name, $0) }
     }
   }
 
-  func forgetLeadersSlots() throws(HookEnd) { try cluster.stateFile.update { $0.leadersSlots = [] } }
-
   /// Once another node has led, such a slot only holds WAL, and its catalog rows may be gone. PostgreSQL 15 has no others on a standby.
   func dropLeadersSlots(_ connection: Connection) throws(HookEnd) {
     let noted = cluster.state.leadersSlots
-    guard cluster.terms.version < 16 ? !logicalSlotFiles.isEmpty : !noted.isEmpty else {
-      return try forgetLeadersSlots()
+    if cluster.terms.version < 16 ? !logicalSlotFiles.isEmpty : !noted.isEmpty {
+      let stale = try logicalSlots(connection, where: cluster.terms.version >= 17 ? "not synced" : "true")
+      for slot in stale where cluster.terms.version < 16 || noted.contains(slot) { drop(slot: slot, connection) }
     }
-    let stale = try logicalSlots(connection, where: cluster.terms.version >= 17 ? "not synced" : "true")
-    for slot in stale where cluster.terms.version < 16 || noted.contains(slot) { drop(slot: slot, connection) }
-    try forgetLeadersSlots()
-  }
-
-  func rememberOwnSlots() throws(HookEnd) {
-    try cluster.stateFile.update { $0.ownSlots = logicalSlotFiles.map(\.name) }
+    try cluster.stateFile.update { $0.leadersSlots = [] }
   }
 
   /// After an accepted loss a consumer may be ahead of the data, and would skip changes unnoticed.
@@ -108,11 +98,6 @@ struct ReplicationSlots {
     try cluster.stateFile.update {
       ($0.ownSlots, $0.lostSlots, $0.expectedSlots, $0.unarchivedSegment) = ([], [], leader.logicalSlots, unarchived)
     }
-  }
-
-  /// Before a promotion. The last leader may have failed before this node saw it, and its slots came from here.
-  func expectOwnSlots() throws(HookEnd) {
-    try cluster.stateFile.update { $0.expectedSlots = Set($0.expectedSlots + $0.ownSlots).sorted() }
   }
 
   /// Once after a promotion: takes over the previous leader's archive backlog, and names the slots that are gone.

@@ -7,12 +7,6 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-/// The data of a closed standby. Without marks, only its content can be compared.
-struct ClosedPosition {
-  var history: History
-  var hasMarks: Bool
-}
-
 extension RoleHooks {
   /// It runs, and admits no session.
   var isClosedStandby: Bool { cluster.runsAsFollower && cluster.serverStatus == "starting" || isLockedStandby }
@@ -88,18 +82,17 @@ extension RoleHooks {
       && control["Minimum recovery ending location"].flatMap { UInt64(lsn: $0) }.map { $0 <= end } ?? false
   }
 
-  private var closedPosition: ClosedPosition? {
-    guard staysClosed, let identity = ControlFile(in: cluster.data)?.identity,
-      let scan = WALScan(cluster.wal, programs: cluster.programs)
-    else { return nil }
-    if let saved = cluster.savedMarks, let end = saved.lastsUntil(scan) {
-      let history = Marks(comment: saved.comment).history(
-        identity, switches: cluster.wal.history.switches, end: end, applied: end)
-      return ClosedPosition(history: history, hasMarks: true)
+  /// Without marks, only the content can be compared.
+  private var closedPosition: (history: History, hasMarks: Bool)? {
+    let records: WALRecords = WALRecords(cluster)
+    guard staysClosed, let identity = ControlFile(in: cluster.data)?.identity, let recent = records.recent else {
+      return nil
     }
-    return scan.end(from: scan.recent).map {
-      ClosedPosition(history: Marks().history(identity, switches: [], end: $0, applied: $0), hasMarks: false)
+    if let saved = cluster.savedMarks, let end = records.end(of: saved, before: recent.upperBound) {
+      let marks: Marks = Marks(comment: saved.comment)
+      return (marks.history(identity, switches: cluster.wal.history.switches, end: end, applied: end), true)
     }
+    return records.end(in: recent).map { (Marks().history(identity, switches: [], end: $0, applied: $0), false) }
   }
 
   // MARK: Hooks
@@ -116,10 +109,9 @@ extension RoleHooks {
     guard let history: History = try cluster.checkHook.corrected(position.history) else {
       throw .tryAgain(CheckHook.searchReason)
     }
-    let replica = LocalReplica(
-      history, cluster.wal, isDelayed: false, lossAccepted: cluster.terms.lossAccepted)
+    let replica = LocalReplica(history, cluster.wal, isDelayed: false, lossAccepted: cluster.terms.lossAccepted)
     let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
-    if relation == .foreign, cluster.checkHook.holdsUserData { throw Self.foreignData(peer.name) }
+    if relation == .foreign, cluster.checkHook.holdsUserData { throw refusal(.foreign, of: peer) }
     if relation == .tooOld { try catchUpFromArchive(at: position.history.end, behind: peer) }
     guard relation == .canFollow else {
       if position.hasMarks { throw .rebuild(Self.message(for: relation, peer.name)) }
@@ -141,9 +133,7 @@ extension RoleHooks {
     try cluster.write("\(cluster.data)/promote", "")
     kill(postmaster, SIGUSR1)
     // A kept session would answer before the locks are gone.
-    for _ in 0..<1_000 where cluster.runsAsFollower {
-      Threads.sleep(.milliseconds(20))
-    }
+    retry(.seconds(20), every: 20) { !cluster.runsAsFollower }
     try cluster.process.waitForAnswer(orClosed: false)
   }
 }

@@ -11,8 +11,6 @@ struct SavedMarks: Equatable {
   /// The file number of pg_shdescription.
   var table: String
   var comment: String
-
-  var text: String { "\(position)\n\(timeline)\n\(table)\n\(comment)\n" }
 }
 
 extension SavedMarks {
@@ -27,12 +25,6 @@ extension SavedMarks {
       position: position, timeline: timeline,
       table: try server.row("select pg_relation_filenode('pg_shdescription')")[0],
       comment: try ServerState(server).marks.comment)
-  }
-
-  /// The end of the scanned WAL, if the marks still hold there.
-  func lastsUntil(_ scan: WALScan) -> UInt64? {
-    guard timeline == scan.timeline, let end = scan.end(from: position) else { return nil }
-    return scan.leavesAlone(table: table, from: position) ? end : nil
   }
 }
 
@@ -57,7 +49,7 @@ extension DebianCluster {
   var savedMarks: SavedMarks? { SavedMarks(lines: Files.lines(of: savedMarksFile)) }
 
   private func save(_ marks: SavedMarks) throws(HookEnd) {
-    try write(savedMarksFile, marks.text)
+    try write(savedMarksFile, "\(marks.position)\n\(marks.timeline)\n\(marks.table)\n\(marks.comment)\n")
   }
 
   /// The leader's file in a new copy is older than the copy's WAL. `marks` are the leader's, before the copy and after it.
@@ -72,12 +64,13 @@ extension DebianCluster {
 
   /// A closed standby goes on streaming, and would remove the WAL behind the saved position.
   func advanceSavedMarks() throws(HookEnd) {
-    guard var saved = savedMarks, var scan = WALScan(wal, programs: programs), saved.position < scan.recent,
+    guard var saved = savedMarks, let recent: Range<UInt64> = WALRecords(self).recent,
+      saved.position < recent.lowerBound,
       session.outdatedMarks.map({ $0.marks != saved || Clock.monotonic >= $0.until }) ?? true
     else { return }
-    let target = min(scan.recent, saved.position + Self.maximumAdvance)
-    scan.limit = min(scan.limit, target + Self.maximumAdvance / 8)
-    guard let end = saved.lastsUntil(scan) else {
+    let target = min(recent.lowerBound, saved.position + Self.maximumAdvance)
+    guard let end = WALRecords(self).end(of: saved, before: min(recent.upperBound, target + Self.maximumAdvance / 8))
+    else {
       return session.outdatedMarks = (saved, Clock.monotonic + Self.saveInterval)
     }
     guard end > target else { return }

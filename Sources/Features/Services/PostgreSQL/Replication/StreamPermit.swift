@@ -66,9 +66,8 @@ final class StreamPermit: Sendable {
 
   /// For a process that is about to exit.
   func waitForEnd() {
-    while expiry.withLock({ $0.map { Clock.monotonic < $0 + Self.usualLimit } ?? false }) {
-      Threads.sleep(Self.pollInterval)
-    }
+    let limit: TimeSpan = expiry.withLock { $0.map { $0 + Self.usualLimit - Clock.monotonic } } ?? .zero
+    retry(limit, every: 50) { expiry.withLock { $0 == nil } }
   }
 
   private func revoke(_ file: File, if isMeant: (Instant?) -> Bool) {

@@ -15,11 +15,7 @@ struct WALArchive {
 
   /// Nil where Afloat has nothing to do: with `always` each standby archives, and a library is no command.
   var archiveCommand: String? {
-    guard ServerSettings.isSame(cluster.settings["archive_mode"] ?? "off", "on"),
-      cluster.settings["archive_library"] ?? "" == ""
-    else {
-      return nil
-    }
+    guard cluster.settings.isOn("archive_mode"), cluster.settings["archive_library"] ?? "" == "" else { return nil }
     return cluster.settings["archive_command"].flatMap { $0.isEmpty ? nil : $0 }
   }
 

@@ -116,19 +116,19 @@ package struct WALDirectory: Sendable {
       let start: UInt64 = segment.start(size: size)
       guard start + size > position else { return false }
       return page(at: max(start, firstPage), in: segment, size: size) != nil
-        || history.needs(segment, size: size) && page(at: start, in: segment, size: size) != nil
+        || history.needs(segment, size: size) && isWritten(segment, size: size)
     }
   }
 
   static func historyFile(of timeline: UInt32) -> String { UInt64(timeline).hexadecimal(digits: 8) + ".history" }
 
+  func isWritten(_ segment: Segment, size: UInt64) -> Bool {
+    page(at: segment.start(size: size), in: segment, size: size) != nil
+  }
+
   /// Each page begins with its own position, so a recycled file gives nil.
   func page(at start: UInt64, in segment: Segment, size: UInt64) -> [UInt8]? {
-    let file = open("\(path)/\(segment.name)", O_RDONLY | O_CLOEXEC)
-    guard file >= 0 else { return nil }
-    defer { close(file) }
-    var page = [UInt8](repeating: 0, count: Int(Self.pageSize))
-    guard pread(file, &page, page.count, off_t(start % size)) == page.count else { return nil }
-    return page.number(at: 8, count: 8) == start ? page : nil
+    let page: [UInt8] = OpenFile("\(path)/\(segment.name)")?.read(Int(Self.pageSize), at: Int(start % size)) ?? []
+    return page.count == Self.pageSize && page.number(at: 8, count: 8) == start ? page : nil
   }
 }

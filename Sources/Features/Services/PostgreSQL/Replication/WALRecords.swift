@@ -9,16 +9,52 @@ struct WALRecords {
   private static let outputLimit = 4 << 20
 
   private let wal: WALDirectory
-  private let programs: String
+  private let program: String
 
-  init(_ wal: WALDirectory, programs: String) { (self.wal, self.programs) = (wal, programs) }
+  init(_ cluster: DebianCluster) { (wal, program) = (cluster.wal, "\(cluster.programs)/pg_waldump") }
+
+  /// The last two written segments of the newest timeline. Complete records follow the start of that range.
+  var recent: Range<UInt64>? {
+    let (timeline, size) = (wal.history.timeline, wal.segmentSize)
+    let starts: [UInt64] = wal.segments.filter { $0.timeline == timeline && wal.isWritten($0, size: size) }
+      .suffix(2).map { $0.start(size: size) }
+    return starts.last.map { starts[0]..<$0 + size }
+  }
+
+  /// The end of the newest timeline's last complete record in the range. Nil if the WAL at its start is gone.
+  func end(in range: Range<UInt64>) -> UInt64? {
+    let line = scan(range, ["--stats"])?.split(separator: "\n").first { $0.hasPrefix("WAL statistics between") }
+    return line?.dropLast().split(separator: " ").last.flatMap { UInt64(lsn: $0) }
+  }
+
+  /// The same, if these marks still hold there.
+  func end(of marks: SavedMarks, before limit: UInt64) -> UInt64? {
+    let range: Range<UInt64> = marks.position..<max(marks.position, limit)
+    guard marks.timeline == wal.history.timeline, let end: UInt64 = end(in: range) else { return nil }
+    let changes: String? = scan(range, ["--rmgr=Heap", "--relation=1664/0/\(marks.table)", "--limit=1"])
+    return changes?.contains("rmgr:") == false ? end : nil
+  }
+
+  /// The program takes the end of the WAL for an error.
+  private func scan(_ range: Range<UInt64>, _ options: [String]) -> String? {
+    let result: Program.Result? = try? Program.run(
+      program, arguments: arguments(wal.history.timeline, range) + options, limit: 1 << 16, timeout: .seconds(4))
+    return result.flatMap {
+      [.exited(0), .exited(1)].contains($0.ending) ? String(decoding: $0.output, as: UTF8.self) : nil
+    }
+  }
+
+  private func arguments(_ timeline: UInt32, _ range: Range<UInt64>) -> [String] {
+    [
+      "--path=\(wal.path)", "--timeline=\(timeline)", "--start=\(range.lowerBound.lsn)",
+      "--end=\(range.upperBound.lsn)",
+    ]
+  }
 
   /// The position from which every segment up to `end` is there.
   func oldestPosition(before end: UInt64) -> UInt64 {
     let (size, history) = (wal.segmentSize, wal.history)
-    let present = wal.segments.filter {
-      history.needs($0, size: size) && wal.page(at: $0.start(size: size), in: $0, size: size) != nil
-    }
+    let present = wal.segments.filter { history.needs($0, size: size) && wal.isWritten($0, size: size) }
     let starts = Set(present.map { $0.start(size: size) })
     var oldest = (max(end, 1) - 1) / size * size
     while oldest >= size, starts.contains(oldest - size) { oldest -= size }
@@ -59,9 +95,7 @@ struct WALRecords {
     for (index, timeline) in (history.ancestors + [history.timeline]).enumerated() {
       let part = range.clamped(to: bounds[index]..<max(bounds[index], bounds[index + 1]))
       guard !part.isEmpty else { continue }
-      let dump =
-        ["\(programs)/pg_waldump", "--path=\(wal.path)", "--timeline=\(timeline)"]
-        + ["--start=\(part.lowerBound.lsn)", "--end=\(part.upperBound.lsn)"] + managers.map { "--rmgr=\($0)" }
+      let dump: [String] = [program] + arguments(timeline, part) + managers.map { "--rmgr=\($0)" }
       let isLast = part.upperBound == range.upperBound
       for line in try output(of: dump, through: filter, mayFindNothing: mayBeEmpty || !isLast).split(separator: "\n") {
         let words = line.split { $0 == " " || $0 == "," }

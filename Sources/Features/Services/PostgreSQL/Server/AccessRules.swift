@@ -125,17 +125,13 @@ struct AccessRules {
 
   /// Whether the first rule that may match lets the system user postgres in without a password.
   private static func admitsLocalSuperuser(_ lines: [String]) -> Bool {
-    func mayMatch(_ field: Substring) -> Bool {
-      field.filter { $0 != "\"" }.split(separator: ",").contains {
-        ["all", "postgres", "sameuser", "samerole"].contains($0) || ["@", "/"].contains($0.prefix(1))
-      }
+    func mayMatch(_ word: some StringProtocol) -> Bool {
+      let name: String = String(word.filter { $0 != "\"" })
+      return ["all", "postgres", "sameuser", "samerole"].contains(name) || ["@", "/"].contains(name.prefix(1))
     }
-    for line in lines {
-      let words = line.prefix { $0 != "#" }.split(whereSeparator: \.isWhitespace)
-      if words.first?.hasPrefix("include") ?? false { return false }
-      guard words.count >= 4, words[0] == "local", mayMatch(words[1]), mayMatch(words[2]) else { continue }
-      return words.count == 4 && (words[3] == "peer" || words[3] == "trust")
+    let first: AccessRule? = AccessRule.all(in: lines).first {
+      $0.isInclude || $0.type == "local" && $0.databases.contains(where: mayMatch) && $0.users.contains(where: mayMatch)
     }
-    return false
+    return first.map { !$0.isInclude && [["peer"], ["trust"]].contains($0.words.dropFirst(3)) } ?? false
   }
 }

@@ -2,7 +2,6 @@
 
 internal import CPostgreSQL
 internal import Glibc
-internal import Kernel
 internal import Primitives
 
 final class Connection {
@@ -76,12 +75,7 @@ final class Connection {
 
   /// Asks again and again; false if the condition is not true in time.
   func wait(until condition: String, within limit: TimeSpan) throws(HookEnd) -> Bool {
-    let deadline = Clock.monotonic + limit
-    while try !holds(condition) {
-      guard Clock.monotonic < deadline else { return false }
-      Threads.sleep(.milliseconds(2))
-    }
-    return true
+    try retry(limit, every: 2) { () throws(HookEnd) in try holds(condition) }
   }
 
   /// As a server stores it, so that no log shows the password itself.
@@ -101,11 +95,6 @@ final class Connection {
 extension String {
   /// With `sign` before each quote, and backslashes doubled. libpq wants a backslash there, and postgresql.conf a second quote.
   func escaping(with sign: Unicode.Scalar) -> String {
-    var text = String.UnicodeScalarView()
-    for scalar in unicodeScalars {
-      if scalar == "'" { text.append(sign) } else if scalar == "\\" { text.append(scalar) }
-      text.append(scalar)
-    }
-    return String(text)
+    unicodeScalars.map { $0 == "'" ? "\(sign)'" : $0 == "\\" ? "\\\\" : String($0) }.joined()
   }
 }

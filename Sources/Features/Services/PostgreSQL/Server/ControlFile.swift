@@ -28,14 +28,6 @@ extension [UInt8] {
   func number(at offset: Int, count: Int) -> UInt64 {
     self[offset..<(offset + count)].reversed().reduce(0) { $0 << 8 | UInt64($1) }
   }
-
-  var hexadecimal: String { map { UInt64($0).hexadecimal(digits: 2) }.joined() }
-
-  init?(hexadecimal text: some StringProtocol) {
-    let digits = text.compactMap(\.hexDigitValue)
-    guard digits.count == text.count, digits.count % 2 == 0 else { return nil }
-    self = stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
-  }
 }
 
 extension UInt64 {

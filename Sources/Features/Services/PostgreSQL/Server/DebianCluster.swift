@@ -117,9 +117,7 @@ struct DebianCluster {
       // Somebody may have dropped the database postgres. This session is not kept, since it would block CREATE DATABASE.
       guard Clock.monotonic < began + Session.promptRefusal, !roles.keepsSessionsWaiting,
         let other = try? connectAnew(to: "template1")
-      else {
-        throw error
-      }
+      else { throw error }
       return other
     }
   }
@@ -134,17 +132,23 @@ struct DebianCluster {
         + Connection.session(version: terms.version, database: database, isSuperuser: true))
   }
 
+  /// This node's own server is among them.
+  var members: [Peer] {
+    let requiresTLS: Bool = requiresTLS
+    return terms.members.map {
+      Peer(name: $0, address: $1, port: port, secret: terms.secret, version: terms.version, requiresTLS: requiresTLS)
+    }
+  }
+  var peers: [Peer] { members.filter { $0.name != terms.node } }
+
   func peer(_ name: String) throws(HookEnd) -> Peer {
-    let (node, address) = try terms.address(of: name)
-    guard node != terms.node else { throw .nowhere("a node cannot replicate from itself") }
-    return Peer(
-      name: node, address: address, port: port, secret: terms.secret, version: terms.version, requiresTLS: requiresTLS)
+    if let peer: Peer = peers.first(where: { $0.name.text == name }) { return peer }
+    throw .nowhere(name == terms.node.text ? "a node cannot replicate from itself" : "\(name) is not a member")
   }
 
   /// A hook that an operator runs by hand keeps what the agent has set up.
-  var requiresTLS: Bool {
-    terms.requiresTLS ?? AccessRules((try? Files.read(settingsFiles.accessFile)) ?? []).requiresTLS
-  }
+  var requiresTLS: Bool { terms.requiresTLS ?? accessRules.requiresTLS }
+  var accessRules: AccessRules { AccessRules((try? Files.read(settingsFiles.accessFile)) ?? []) }
 
   /// A connection string for PostgreSQL's own programs, which call themselves `name` there.
   func access(to peer: Peer, as name: String, passwords: String? = nil) -> String {

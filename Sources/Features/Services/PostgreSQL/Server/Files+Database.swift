@@ -41,9 +41,7 @@ extension Files {
     try? synchronizeDirectory(of: path)
   }
 
-  static func move(_ path: String, to other: String) throws(HookEnd) {
-    try retriable { try rename(path, to: other) }
-  }
+  static func move(_ path: String, to other: String) throws(HookEnd) { try retriable { try rename(path, to: other) } }
 
   /// None if the file cannot be read.
   static func lines(of path: String) -> [String] {
@@ -66,9 +64,7 @@ extension Files {
 
   static func linkTarget(of path: String) -> String? {
     var room = [UInt8](repeating: 0, count: 4096)
-    let count = room.withUnsafeMutableBytes { bytes in
-      bytes.baseAddress.map { readlink(path, $0.assumingMemoryBound(to: CChar.self), bytes.count) } ?? -1
-    }
+    let count: Int = readlink(path, &room, room.count)
     return count > 0 ? String(decoding: room[..<count], as: UTF8.self) : nil
   }
 

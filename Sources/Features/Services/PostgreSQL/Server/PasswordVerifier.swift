@@ -4,8 +4,6 @@ internal import Cryptography
 internal import FoundationEssentials
 
 enum PasswordVerifier {
-  private typealias Words = (UInt64, UInt64, UInt64, UInt64)
-
   /// A verifier with more iterations counts as another password, because a check must not take seconds.
   private static let maximumIterations: Int = 1_000_000
 
@@ -17,17 +15,12 @@ enum PasswordVerifier {
     else { return false }
     let key: AuthenticationKey = AuthenticationKey(bytes: Array(password.utf8))
     var block: SHA256Digest = (Array(salt) + [0, 0, 0, 1]).withUnsafeBytes(key.digest)
-    var salted: Words = words(of: block)
-    for _ in 1..<iterations {
+    var salted: SIMD4<UInt64> = .zero
+    for _ in 0..<iterations {
+      salted ^= block.withUnsafeBytes { $0.loadUnaligned(as: SIMD4<UInt64>.self) }
       block = block.withUnsafeBytes(key.digest)
-      let next: Words = words(of: block)
-      salted = (salted.0 ^ next.0, salted.1 ^ next.1, salted.2 ^ next.2, salted.3 ^ next.3)
     }
     let saltedKey: AuthenticationKey = withUnsafeBytes(of: salted) { AuthenticationKey(bytes: $0) }
     return Array("Server Key".utf8).withUnsafeBytes(saltedKey.digest).bytes == Array(serverKey)
-  }
-
-  private static func words(of digest: SHA256Digest) -> Words {
-    digest.withUnsafeBytes { $0.loadUnaligned(as: Words.self) }
   }
 }

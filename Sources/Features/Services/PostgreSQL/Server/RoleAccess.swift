@@ -34,7 +34,6 @@ struct RoleAccess {
   let cluster: DebianCluster
 
   private var passwordKey: String { String(describing: RolePassword.keyID(of: cluster.terms.secret) ?? 0) }
-  private var rules: AccessRules { AccessRules((try? Files.read(cluster.settingsFiles.accessFile)) ?? []) }
   private var members: Set<IPAddress> { Set(cluster.terms.members.values.compactMap { IPAddress($0) }) }
   private var memberSlots: [String] { cluster.terms.members.keys.map(cluster.names.slot) }
 
@@ -99,13 +98,13 @@ struct RoleAccess {
       return Stranger(pid: pid, address: address, hasSlot: hasSlot, isSynchronous: row[3] == "t")
     }
     if others.isEmpty || cluster.session.access.hasNewPassword { return others }
-    let rules: AccessRules = rules
+    let rules: AccessRules = cluster.accessRules
     return others.filter { $0.hasSlot || rules.rejects($0.address) }
   }
 
   /// Comes after the settings and the slots are described.
   func describe(_ connection: Connection, _ details: inout DatabaseDetails) throws(HookEnd) {
-    let rules: AccessRules = rules
+    let rules: AccessRules = cluster.accessRules
     for (line, hidden) in rules.hiddenRules {
       details.notes.append(
         "the line '\(line)' of `postgresql.hba` overrides \(hidden.map { "'\($0)'" }.shortList) in pg_hba.conf "

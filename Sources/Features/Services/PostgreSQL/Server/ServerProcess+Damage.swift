@@ -12,14 +12,12 @@ extension ServerProcess {
   /// A failover or the next start then serves the clients again. A server that is full, or refuses only one user, is left alone.
   func stopIfNobodyGetsIn(_ connection: Connection) throws(HookEnd) {
     guard let refusal = cluster.session.refusal, Clock.monotonic >= refusal.since + Self.refusalTime,
-      let address = cluster.terms.members[cluster.terms.node], let postmaster = cluster.postmaster,
+      let own: Peer = cluster.members.first(where: { $0.name == cluster.terms.node }),
+      let postmaster = cluster.postmaster,
       try !isFull(connection),
       // Connections that have not signed in yet are no sessions, and a storm of them keeps everybody out.
       try connection.holds("current_setting('max_connections')::int > \(children(of: postmaster).count)")
     else { return }
-    let own = Peer(
-      name: cluster.terms.node, address: address, port: cluster.port, secret: cluster.terms.secret,
-      version: cluster.terms.version, requiresTLS: cluster.requiresTLS)
     guard (try? own.testReplication()) == nil, (try? cluster.connectAnew(to: "template1")) == nil,
       (try? cluster.connectAnew()) == nil
     else { return }
@@ -88,18 +86,15 @@ extension ServerProcess {
   /// A clean-up of old files takes the history first. Without it nobody can copy from this server, or follow it to a new timeline.
   func keepHistoryFile() throws(HookEnd) {
     guard let postmaster = cluster.postmaster else { return }
-    if let kept = cluster.session.historyFile, kept.postmaster == postmaster {
-      let name = WALDirectory.historyFile(of: kept.timeline)
-      if !Files.exists("\(cluster.wal.path)/\(name)") {
-        try Files.update("\(cluster.wal.path)/\(name)", with: kept.bytes, mode: 0o600)
-        cluster.session.notify("restored the removed file pg_wal/\(name)")
-      }
-    }
-    let timeline = cluster.wal.history.timeline
-    cluster.session.historyFile = (try? Files.read("\(cluster.wal.path)/\(WALDirectory.historyFile(of: timeline))")).map
+    if let (owner, name, bytes) = cluster.session.historyFile, owner == postmaster,
+      !Files.exists("\(cluster.wal.path)/\(name)")
     {
-      (postmaster, timeline, $0)
+      try Files.update("\(cluster.wal.path)/\(name)", with: bytes, mode: 0o600)
+      cluster.session.notify("restored the removed file pg_wal/\(name)")
     }
+    let name: String = WALDirectory.historyFile(of: cluster.wal.history.timeline)
+    let bytes: [UInt8]? = try? Files.read("\(cluster.wal.path)/\(name)")
+    cluster.session.historyFile = bytes.map { (postmaster, name, $0) }
   }
 
   /// A checkpoint in a new segment needs none of the removed ones, so the leader survives a crash again.

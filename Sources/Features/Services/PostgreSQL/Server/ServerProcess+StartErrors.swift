@@ -37,13 +37,11 @@ extension ServerProcess {
     guard let list, cluster.settings["dynamic_library_path"] == nil, Files.exists("\(directory)/plpgsql.so") else {
       return []
     }
-    return list.split(separator: ",").compactMap { word in
-      let name = String(word.filter { !$0.isWhitespace && $0 != "\"" })
+    return ServerSettings.libraries(in: list).compactMap { name in
       let path =
         name.contains("/")
         ? name.replacing("$libdir", with: directory) : "\(directory)/\(inPlugins ? "plugins/" : "")\(name)"
-      return name.isEmpty || Files.exists(path) || Files.exists("\(path).so")
-        ? nil : "the library \(name) is not installed"
+      return Files.exists(path) || Files.exists("\(path).so") ? nil : "the library \(name) is not installed"
     }
   }
 
@@ -70,8 +68,7 @@ extension ServerProcess {
 
   /// The server makes a missing directory only where its user may.
   private var logDirectoryErrors: [String] {
-    guard ServerSettings.isSame(cluster.settings["logging_collector"] ?? "off", "on"),
-      let path = cluster.settings["log_directory"],
+    guard cluster.settings.isOn("logging_collector"), let path = cluster.settings["log_directory"],
       path.hasPrefix("/"), !Files.exists(path), access(Files.parent(of: path), W_OK) != 0
     else { return [] }
     return ["log_directory \(path) is missing"]
@@ -111,17 +108,11 @@ extension ServerProcess {
 
   /// A reload keeps the earlier certificate if the new files are unusable.
   private var tlsErrors: [String] {
-    guard ServerSettings.isSame(cluster.settings["ssl"] ?? "off", "on") else { return [] }
-    let files = [
-      ("ssl_cert_file", "server.crt"), ("ssl_key_file", "server.key"), ("ssl_ca_file", ""), ("ssl_crl_file", ""),
-    ]
-    return files.compactMap { name, usual in
-      let named = cluster.settings[name] ?? usual
-      guard !named.isEmpty else { return nil }
+    guard cluster.settings.isOn("ssl") else { return [] }
+    return cluster.settings.tlsFiles.filter { $0.name != "ssl_dh_params_file" }.compactMap { name, named in
       let place: String = named.hasPrefix("/") ? named : "\(cluster.data)/\(named)"
       if access(place, R_OK) != 0, errno == EACCES { return "the user postgres cannot read \(name) \(named)" }
-      guard let path = try? Files.resolved(place),
-        let status = Files.status(of: path), status.st_size > 0
+      guard let path = try? Files.resolved(place), let status = Files.status(of: path), status.st_size > 0
       else { return "\(name) \(named) is missing or empty" }
       let isOwn = status.st_uid == geteuid()
       if name == "ssl_key_file", !isOwn && status.st_uid != 0 || status.st_mode & (isOwn ? 0o077 : 0o037) != 0 {
@@ -140,8 +131,7 @@ extension ServerProcess {
     for words in Files.lines(of: "/proc/meminfo").map({ $0.split(separator: " ") }) where words.count >= 2 {
       memory[words[0].dropLast()] = UInt64(words[1])
     }
-    let isHuge =
-      ServerSettings.isSame(cluster.settings["huge_pages"] ?? "try", "on") && cluster.settings["huge_page_size"] == nil
+    let isHuge = cluster.settings.isOn("huge_pages") && cluster.settings["huge_page_size"] == nil
     let kibibytes = (isHuge ? ["Hugetlb"] : ["MemTotal", "SwapTotal"]).compactMap { memory[$0] }
     let available = kibibytes.reduce(0, +) << 10
     guard !kibibytes.isEmpty, wanted > available else { return [] }

@@ -8,7 +8,8 @@ struct ServerProcess {
   let cluster: DebianCluster
 
   /// Always as a follower: only `promote` makes a leader. Returns when it answers.
-  func startFollowing() throws(HookEnd) {
+  func startFollowing(_ source: Peer?) throws(HookEnd) {
+    try cluster.settingsFiles.setSource(source)
     try UnitRequest.package.send()
     try killLeftovers()
     // The next hook prepares the directory in which the server will start.
@@ -78,12 +79,9 @@ struct ServerProcess {
   /// A replica starts well, and exits at a record that it cannot replay. Only its log tells why.
   var replayError: String? {
     guard Files.age(of: logFile) ?? Self.crashReportTime < Self.crashReportTime else { return nil }
-    let file = open(logFile, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-    guard file >= 0 else { return nil }
-    defer { close(file) }
-    var tail = [UInt8](repeating: 0, count: Self.logTailSize)
-    let count = pread(file, &tail, tail.count, max(0, lseek(file, 0, SEEK_END) - tail.count))
-    let lines = String(decoding: tail.prefix(max(0, count)), as: UTF8.self).split(separator: "\n").suffix(40)
+    let end: Int = Files.status(of: (try? Files.resolved(logFile)) ?? logFile)?.st_size ?? 0
+    let tail: [UInt8] = OpenFile(logFile)?.read(Self.logTailSize, at: max(0, end - Self.logTailSize)) ?? []
+    let lines = String(decoding: tail, as: UTF8.self).split(separator: "\n").suffix(40)
     guard let context = lines.lastIndex(where: { $0.contains("CONTEXT:  WAL redo") }),
       let error = lines[..<context].suffix(3).last(where: { $0.contains("FATAL:  ") || $0.contains("PANIC:  ") })
     else { return nil }
@@ -110,17 +108,14 @@ struct ServerProcess {
   }
 
   private func killLeftovers() throws(HookEnd) {
-    let deadline = Clock.monotonic + .seconds(2)
-    while true {
-      let left = processes + [cluster.postmaster].compactMap(\.self)
-      if left.isEmpty { return }
+    var left: [Int32] = []
+    retry(.seconds(2), every: 5) {
+      left = processes + [cluster.postmaster].compactMap(\.self)
       for pid in left { kill(pid, SIGKILL) }
-      guard Clock.monotonic < deadline else {
-        throw .tryAgain(
-          "process \(left[0]) of PostgreSQL does not exit, even after SIGKILL: it is probably stuck in disk I/O")
-      }
-      Threads.sleep(.milliseconds(5))
+      return left.isEmpty
     }
+    guard let pid: Int32 = left.first else { return }
+    throw .tryAgain("process \(pid) of PostgreSQL does not exit, even after SIGKILL: it is probably stuck in disk I/O")
   }
 
   /// An archive command that still runs this long after the shutdown checkpoint is killed.
@@ -148,18 +143,16 @@ struct ServerProcess {
     guard let pid = cluster.postmaster else { return true }
     cluster.archive.takeOverArchiveBacklog()
     kill(pid, SIGINT)
-    let deadline = Clock.monotonic + limit
-    while cluster.postmaster != nil, !onlyArchives(pid), !isAboutToExit(pid) {
-      if Clock.monotonic >= deadline { return false }
+    return retry(limit, every: 3) {
+      if cluster.postmaster == nil || onlyArchives(pid) || isAboutToExit(pid) { return true }
       // The shutdown would wait for logical consumers and backups, which the gate has cut off.
       for child in children(of: pid) where child.title.contains(": walsender ") {
         if !child.title.contains(": walsender \(DebianCluster.role) ") { kill(child.pid, SIGTERM) }
       }
       // The shutdown checkpoint marks the owed files as ready again.
       cluster.archive.takeOverArchiveBacklog()
-      Threads.sleep(.milliseconds(3))
+      return false
     }
-    return true
   }
 
   /// The shutdown checkpoint is written and sent. The postmaster only refuses the replicas that reconnect, and frees its memory.
@@ -181,12 +174,5 @@ struct ServerProcess {
     return !titles.isEmpty && titles.allSatisfy { $0.contains(": archiver") }
   }
 
-  private func waitForEnd(_ limit: TimeSpan) -> Bool {
-    let deadline = Clock.monotonic + limit
-    while cluster.postmaster != nil {
-      if Clock.monotonic >= deadline { return false }
-      Threads.sleep(.milliseconds(5))
-    }
-    return true
-  }
+  private func waitForEnd(_ limit: TimeSpan) -> Bool { retry(limit, every: 5) { cluster.postmaster == nil } }
 }

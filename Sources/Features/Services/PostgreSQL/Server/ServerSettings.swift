@@ -50,6 +50,18 @@ struct ServerSettings {
   func entry(_ name: String) -> Entry? { entries.last { $0.name == name } }
   subscript(name: String) -> String? { entry(name)?.value }
 
+  func isOn(_ name: String) -> Bool { Self.isSame(self[name] ?? "off", "on") }
+
+  var tlsFiles: [(name: String, path: String)] {
+    [("cert", "server.crt"), ("key", "server.key"), ("ca", ""), ("crl", ""), ("dh_params", "")]
+      .map { ("ssl_\($0)_file", self["ssl_\($0)_file"] ?? $1) }.filter { !$1.isEmpty }
+  }
+
+  /// The names in a list of libraries.
+  static func libraries(in list: String?) -> [String] {
+    (list ?? "").filter { !$0.isWhitespace && $0 != "\"" }.split(separator: ",").map(String.init)
+  }
+
   /// The entry that would win without Afloat's files.
   func operatorsEntry(_ name: String) -> Entry? { entries.last { $0.name == name && !$0.isAfloats } }
 

@@ -11,6 +11,26 @@ extension ServerProcess {
   /// The replicas report their own disks within this time, and a healthy one takes over.
   private static let fullDiskGracePeriod = TimeSpan.milliseconds(2500)
 
+  /// Further tablespaces are not probed.
+  private static let maximumTablespaceCount: Int = 32
+  private static let leastTablespaceRoom: UInt64 = 1 << 20
+
+  /// The check's own write reaches only the WAL. A full or slow tablespace is only reported, because the next leader's would be too.
+  private func diskFaults() -> [(fault: DiskProbe.Fault, message: String)] {
+    let links: String = "\(cluster.data)/pg_tblspc"
+    let tablespaces: [String] = Files.entries(of: links).sorted().prefix(Self.maximumTablespaceCount)
+      .compactMap { Files.linkTarget(of: "\(links)/\($0)") }
+    let known: [DiskProbe] = cluster.session.diskProbes
+    cluster.session.diskProbes = ([cluster.data] + tablespaces).map { path in
+      known.first { $0.directory == path } ?? DiskProbe(path, leastRoom: Self.leastTablespaceRoom)
+    }
+    return cluster.session.diskProbes.compactMap { probe in
+      probe.poll(now: Clock.monotonic).map { ($0, $0.message(about: probe.directory)) }
+    }
+  }
+
+  var diskProblem: String? { fullDisk ?? diskFaults().first?.message }
+
   private func room(in directory: String) -> UInt64 { Files.freeBytes(in: directory) ?? .max }
 
   /// Nil while there is room.
@@ -23,12 +43,14 @@ extension ServerProcess {
 
   /// Marks the report as unfit, unless the full disk is the lesser evil.
   func judgeDisk(_ report: inout CopyReport) {
-    judgeBrokenDisk(&report)
+    // A replica with a broken disk may have the newest writes, so it remains the last resort.
+    if let message: String = diskFaults().first(where: { $0.fault == .refusesWrites })?.message {
+      if report.role == .leader { (report.isFit, report.reason) = (false, message) } else { report.isDelayed = true }
+    }
     let fault = fullDisk
-    let state = fault == nil || report.isStreaming ? nil : report.role
-    if state != cluster.session.fullDisk?.role { cluster.session.fullDisk = state.map { ($0, Clock.monotonic) } }
+    let lasted: TimeSpan = cluster.session.fullDisk.time(of: fault == nil || report.isStreaming ? nil : report.role)
     guard let fault else { return }
-    let hasWaited = cluster.session.fullDisk.map { Clock.monotonic >= $0.since + Self.fullDiskGracePeriod } ?? false
+    let hasWaited: Bool = lasted >= Self.fullDiskGracePeriod
     if report.role == .leader {
       // Without room for the next segment the server would crash.
       if !hasWaited, room(in: cluster.data) > 1 << 20, room(in: cluster.wal.path) > cluster.wal.segmentSize + 4 << 20 {
