@@ -9,6 +9,12 @@ from support.postgresql.database_steps import LOCAL_WRITER
 from support.postgresql.database_untouched import UntouchedTable
 
 FILE = "/etc/afloat/afloat.yaml"
+# Messages of 56 and 64 bytes bring the WAL to 8 bytes before the end of a page.
+FILL_PAGE = """do $$ declare room int; begin for attempt in 1..2000 loop
+    room := 8192 - (pg_current_wal_insert_lsn() - '0/0') % 8192;
+    if room = 8 then return; end if;
+    perform pg_logical_emit_message(false, 'a', repeat('x', case when room % 56 = 8 then 1 else 9 end));
+end loop; raise 'the page was not filled'; end $$"""
 
 
 @pytest.fixture(scope="module")
@@ -68,6 +74,21 @@ def test_a_replica_that_only_started_as_a_primary_is_repaired(system):
     system.shell(replica, f"systemctl stop afloat {UNIT}; rm {DATA}/standby.signal; systemctl start {UNIT} afloat")
     system.write(1)
     assert system.wait_until_ok() is leader
+
+
+def test_a_commit_by_hand_that_begins_at_the_end_of_a_wal_page_needs_consent(system):
+    leader = system.wait_until_ok()
+    replica = system.others(leader)[0]
+    system.sql(leader, "create table own (number int) with (autovacuum_enabled = off)")
+    system.wait(lambda: system.sql(replica, "select count(*) from own", check=False) == "0", "the table on the replica")
+    system.shell(replica, f"systemctl stop afloat {UNIT}; rm {DATA}/standby.signal; systemctl start {UNIT}")
+    # A record goes on across each of the leader's next pages, as the commit does here.
+    system.sql(leader, "select pg_logical_emit_message(true, 'filler', repeat('x', 1000000))")
+    system.sql(replica, f"set synchronous_commit = local; begin; insert into own values (1); {FILL_PAGE}; commit")
+    system.shell(replica, f"systemctl stop {UNIT}; systemctl start afloat")
+    system.wait_for_status(leader, f"^CRITICAL.*{replica.name} has writes that were made outside")
+    leader.run("afloat", "service", "db", "reinit", replica.name, timeout=240)
+    system.wait_until_ok()
 
 
 def test_the_last_leader_stops_with_its_agent_and_goes_on_without_its_service(system):

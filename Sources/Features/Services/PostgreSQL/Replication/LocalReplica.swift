@@ -3,7 +3,7 @@
 internal import Primitives
 internal import Services
 
-/// The last WAL page before a position, up to that position. Marks cannot tell two histories apart that one term wrote.
+/// The last two WAL pages before a position, since the last may be nearly empty. Marks cannot tell a term's two histories apart.
 struct WALSample: Sendable {
   private let start: UInt64
   private let bytes: [UInt8]
@@ -23,7 +23,10 @@ struct WALSample: Sendable {
       if wal.page(at: middle, in: segment, size: size) == nil { empty = middle } else { written = middle }
     }
     guard let page = wal.page(at: written, in: segment, size: size), position > written else { return nil }
-    (start, bytes, segmentSize) = (written, Array(page.prefix(Int(position - written))), size)
+    let earlier: [UInt8] = written % size == 0 ? [] : wal.page(at: written - pageSize, in: segment, size: size) ?? []
+    (start, bytes, segmentSize) = (
+      written - UInt64(earlier.count), earlier + page.prefix(Int(position - written)), size
+    )
   }
 
   /// Nil if the other server lacks the segment, or has created it anew with zeros after somebody removed it.

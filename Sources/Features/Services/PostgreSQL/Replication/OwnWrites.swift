@@ -25,7 +25,12 @@ struct OwnWrites {
       // The removed WAL before such a gap may have had writes.
       let beginning = !isWhole && gap.lowerBound == oldest ? oldest + WALDirectory.pageSize / 2 : nil
       guard let write = try records.lastCommit(in: gap) ?? beginning else { continue }
-      if let isShared = try isShared(before: min(write + Self.headerSize, history.applied)) { return !isShared }
+      // A page's header may split that of the record, and is the same in both histories.
+      var end: UInt64 = write + Self.headerSize
+      if write % WALDirectory.pageSize + Self.headerSize > WALDirectory.pageSize {
+        end += WALDirectory.pageHeaderSize(at: end, size: cluster.wal.segmentSize)
+      }
+      if let isShared = try isShared(before: min(end, history.applied)) { return !isShared }
       // The leader has removed that WAL, so the marks decide. They say nothing about a primary's time after its last term.
       return write >= shared || (cluster.state.keepsWALForRewind && coverage.signsOfTerms.allSatisfy { $0 < write })
     }

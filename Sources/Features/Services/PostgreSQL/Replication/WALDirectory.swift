@@ -120,6 +120,9 @@ package struct WALDirectory: Sendable {
     }
   }
 
+  /// A segment's first page has a longer header.
+  static func pageHeaderSize(at position: UInt64, size: UInt64) -> UInt64 { position % size < pageSize ? 40 : 24 }
+
   static func historyFile(of timeline: UInt32) -> String { UInt64(timeline).hexadecimal(digits: 8) + ".history" }
 
   func isWritten(_ segment: Segment, size: UInt64) -> Bool {

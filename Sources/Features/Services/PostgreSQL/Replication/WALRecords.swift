@@ -86,7 +86,7 @@ struct WALRecords {
   {
     let (size, history) = (wal.segmentSize, wal.history)
     // `pg_waldump` reads garbage if its end lies right behind a page's header.
-    let header: UInt64 = range.upperBound % size < WALDirectory.pageSize ? 40 : 24
+    let header: UInt64 = WALDirectory.pageHeaderSize(at: range.upperBound, size: size)
     let range = range.clamped(
       to: 0..<(range.upperBound - (range.upperBound % WALDirectory.pageSize == header ? header : 0)))
     // A timeline's first segment begins with a copy of the WAL before the switch.
