@@ -189,13 +189,14 @@ let targets: [[Target]] = [
       module(
         "AgentKit",
         [
-          "APIModel", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Quorum", "Settings", "TLS",
+          "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings",
+          "TLS",
           .product(name: "Logging", package: "swift-log"),
         ]),
       module(
         "API",
         [
-          "APIModel", "AgentKit", "Control", "Cryptography", "Kernel", "Primitives", "Settings", "TLS",
+          "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Kernel", "Primitives", "Settings", "TLS",
           .product(name: "Hummingbird", package: "hummingbird"), .product(name: "Logging", package: "swift-log"),
           .product(name: "NIOCore", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
           .product(name: "NIOPosix", package: "swift-nio"),
@@ -244,7 +245,8 @@ let targets: [[Target]] = [
       module(
         "ZoneFeature",
         [
-          "APIModel", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Settings", "TLS",
+          "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Settings",
+          "TLS",
           "Zone",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
@@ -371,7 +373,7 @@ let targets: [[Target]] = [
       module(
         "AdoptionFeature",
         [
-          "APIModel", "AgentKit", "Control", "Kernel", "Primitives", "Settings", "Wire",
+          "APIModel", "AgentKit", "Control", "Fitness", "Kernel", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ], optimized: .never),
       tests("AdoptionFeatureTests", ["APIModel", "AdoptionFeature", "Control", "Primitives"]),

@@ -14,7 +14,7 @@ vips:
     prefer: [n1, n2]
     failback: 5m                   # returns to n1 once n1 has met all requirements for five minutes
     requires:
-      - balancer                   # the default; list it too, because your list replaces the default
+      - balancer                   # implied, since a listener receives at this VIP; `{balancer: no}` turns it off
       - {pool: app, at_least: 2}   # at least two servers must accept clients, by this node's checks
       - {interface: eth1}          # the interface must be up and have a link
       - script: /usr/local/bin/uplink-works       # exit status 0 passes; its last line of output is shown

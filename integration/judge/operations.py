@@ -24,7 +24,7 @@ def drain_and_reboot(scene: Scene, node: Node) -> Iterator[int]:
         scene.downloads_end.set()
 
     threading.Thread(target=end_downloads, daemon=True).start()
-    yield node.afloat("drain", node.name, "--deadline", "30s").returncode
+    yield scene.order(node, "drain", node.name, "--deadline", "30s")
     for is_off in power(scene, node):
         assert is_off, "the node is still on"
         time.sleep(PAUSE)
@@ -35,7 +35,7 @@ def drain_and_reboot(scene: Scene, node: Node) -> Iterator[int]:
 def move_twice(scene: Scene, node: Node) -> Iterator[int]:
     for step in (1, 2):
         target = scene.nodes[(scene.nodes.index(node) + step) % scene.size]
-        yield node.afloat("move", scene.movable, target.name).returncode
+        yield scene.order(node, "move", scene.movable, target.name)
         time.sleep(PAUSE)
         assert scene.holders() == [target], "the VIP did not move"
 
@@ -50,13 +50,13 @@ def reload(scene: Scene, node: Node) -> Iterator[int]:
     scene.revision += 1
     for one in scene.nodes:
         one.write(scene.configuration())
-    yield node.afloat("reload", "--all").returncode
+    yield scene.order(node, "reload", "--all")
     time.sleep(PAUSE)
 
 
 OPERATIONS = {
     "drain-off": Operation(drain_and_reboot, targets=Targets.SERVING),
-    "move-twice": Operation(move_twice, targets=Targets.HOLDER, resets_on=Trait.QUORUM),
+    "move-twice": Operation(move_twice, targets=Targets.HOLDER, resets_on=Trait.QUORUM, names_holder=True),
     "restart": Operation(restart, targets=Targets.SERVING),
     "reload": Operation(reload, targets=Targets.HOLDER),
 }

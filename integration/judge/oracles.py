@@ -25,6 +25,8 @@ class Observation:
     damage: list[str] = field(default_factory=list)
     # Failed visits, alerts and moves in a harmless row.
     reactions: list[str] = field(default_factory=list)
+    # Successors and dry runs that turned out otherwise.
+    wrong_forecasts: list[str] = field(default_factory=list)
     moves: int = 0
     holders: int = 1
     has_two_responders: bool = False
@@ -54,6 +56,7 @@ ORACLES = {
     "R": Oracle(f"Clients that have recovered do not fail again within {LONG_WATCH} s of the fault.", lambda seen: not seen.has_relapse),
     "M": Oracle(f"Nodes take the VIP at most {MOST_MOVES} times.", lambda seen: seen.moves <= MOST_MOVES),
     "N": Oracle("A harmless row causes no failed visit, no alert and no move.", lambda seen: not seen.reactions),
+    "E": Oracle("The successor that `explain` named takes over, and `--check` foretells each result.", lambda one: not one.wrong_forecasts),
     "O": Oracle("In the end, exactly one node holds the VIP.", lambda seen: seen.holders == 1),
     "Q": Oracle("A quorum VIP never has two responders.", lambda seen: not seen.has_two_responders, is_invariant=True),
     "C": Oracle("None of Afloat's programs crashes.", lambda seen: not seen.has_crash, is_invariant=True),

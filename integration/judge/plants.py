@@ -47,6 +47,10 @@ def flapping(scene: Scene, node: Node) -> Iterator[int]:
         yield from move_twice(scene, node)
 
 
+def other_successor(scene: Scene, node: Node) -> Iterator[int]:
+    yield scene.order(node, "move", scene.movable, scene.nodes[-1].name)
+
+
 PLANTS: dict[str, Row] = {
     "unseen-outage": Fault(unseen_outage, disables=False),
     "unseen-trap": Fault(drop([f"{TO} ip saddr {NETWORKS[4]}"], lambda *_: True), disables=False),
@@ -54,11 +58,13 @@ PLANTS: dict[str, Row] = {
     "lasting-partition": Fault(lasting_partition),
     "second-responder": Fault(second_responder, disables=False),
     "crashing-command": Operation(crashing_command),
-    "flapping": Operation(flapping),
+    "flapping": Operation(flapping, names_holder=True),
+    "other-successor": Operation(other_successor),
     "harmful": Disturbance(cable),
 }
 # The oracles that must fail in each cell.
 EXPECTED = {
     "plain/unseen-outage/holder": "STA", "dns/unseen-trap/standby": "L", "two/relapse/holder": "R", "dns/lasting-partition/holder": "HO",
     "quorum/second-responder/holder": "Q", "two/crashing-command/holder": "PC", "dns/flapping/holder": "M", "dns/harmful/standby": "N",
+    "three/other-successor/holder": "E",
 }

@@ -54,6 +54,8 @@ class Procedure:
             row.prepare(scene, node)
             scene.move_to(self.holder)
             time.sleep(CLEAN)
+        self.named = [name for name in reports.successors(self.holder) if name != node.name]
+        self.gains, scene.wrong_forecasts = scene.gains(), self.seen.wrong_forecasts
         moves, began = scene.moves(), time.time()
         try:
             if isinstance(row, Fault):
@@ -65,6 +67,7 @@ class Procedure:
         finally:
             self._observe_responders(began)
         self.seen.moves, self.seen.holders = scene.moves() - moves, len(scene.holders())
+        self.seen.notes += self.seen.wrong_forecasts
         return self.note(f"moves: {self.seen.moves}, holders: {self.seen.holders}")
 
     def _fault(self, fault: Fault, node: Node) -> None:
@@ -77,6 +80,7 @@ class Procedure:
         self._observe_status([one for one in scene.nodes if one is not node or not fault.isolates],
                              [began] if is_over else [began, began + GRACE, began + GRACE + CLEAN])
         self._observe_service(began)
+        self._observe_successor()
         if seen.needs_alert:
             _watch(began + ALERT_LIMIT, lambda: scene.alerts(self.earlier_alerts))
             seen.alerts = scene.alerts(self.earlier_alerts)
@@ -105,6 +109,8 @@ class Procedure:
         with self._downloading(self.seen.damage, "ConnectionResetError" if operation.resets_on & self.scene.traits else ""):
             began = now()
             assert not any(operation.commands(self.scene, node)), "a command did not exit 0"
+        if not operation.names_holder:
+            self._observe_successor()
         self._observe_healing()
         if self.clients.outage(began):
             self.seen.damage.append(self.clients.summary(began))
@@ -138,6 +144,11 @@ class Procedure:
     def _observe_service(self, began: float) -> None:
         self.seen.is_served = self._is_served(began)
         self.note(f"outage {self.clients.outage(began):.1f} s" if self.seen.is_served else self.clients.summary(began))
+
+    def _observe_successor(self) -> None:
+        takers = sorted(set(self.scene.gains() - self.gains) - {self.holder.name})
+        if takers and self.named and self.named[0] not in takers:
+            self.seen.wrong_forecasts.append(f"explain named {self.named[0]}, but {' and '.join(takers)} took over")
 
     def _observe_status(self, nodes: list[Node], moments: list[float]) -> None:
         for moment in moments:

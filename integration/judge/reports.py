@@ -21,5 +21,10 @@ def is_holder(agent: Agent) -> bool:
     return any(vip.get("holder") == agent.name for vip in local_api.get(agent.socket, "vips", TIMEOUT) or [])
 
 
+def successors(agent: Agent, vip: str = "web") -> list[str]:
+    """The members that `afloat explain` names, in order. An earlier release publishes no list."""
+    return list(((agent.query("explain", "vip", vip) or {}).get("placement") or {}).get("successors", []))
+
+
 def count_events(agent: Agent, kind: str) -> int:
     return Path(agent.directory, "state/events.jsonl").read_text().count(f'"kind":"{kind}"')

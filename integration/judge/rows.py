@@ -54,6 +54,8 @@ class Operation(Row):
     commands: Callable[[Scene, Node], Iterator[int]]
     # On these set-ups it resets the downloads, and must leave none hanging.
     resets_on: Trait = Trait.NONE
+    # Its commands name the next holder.
+    names_holder: bool = False
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import threading
+from collections import Counter
 from collections.abc import Iterable
 from time import monotonic as now
 from typing import Any
@@ -55,6 +56,7 @@ class Scene:
         self.watch: AnswerWatch | None = None
         # Each reload raises it, and with it two harmless settings.
         self.revision = 0
+        self.wrong_forecasts: list[str] = []
         self.cleanup = contextlib.ExitStack()
         self.cleanup.callback(self._remove_lab)
 
@@ -144,6 +146,13 @@ class Scene:
         wait_until(lambda: self.holders() == [node] or not node.afloat("move", self.movable, node.name).returncode, 20,
                    f"the move to {node.name}", every=1)
 
+    def order(self, node: Node, *words: str) -> int:
+        """Runs a command after its dry run, and returns its exit status."""
+        foretold, status = (int(node.afloat(*words, *option).returncode) for option in (["--check"], []))
+        if foretold != status:
+            self.wrong_forecasts.append(f"`{words[0]} --check` gave {foretold}, and the command {status}")
+        return status
+
     def start_agent(self, node: Node) -> None:
         node.start()
 
@@ -185,8 +194,11 @@ class Scene:
     def is_ok(self) -> bool:
         return all(reports.status(node).startswith("OK") for node in self.nodes)
 
+    def gains(self) -> Counter[str]:
+        return Counter({node.name: reports.count_events(node, "vip_gained") for node in self.nodes})
+
     def moves(self) -> int:
-        return sum(reports.count_events(node, "vip_gained") for node in self.nodes)
+        return self.gains().total()
 
     def alerts(self, skipped: int = 0) -> list[str]:
         """The problems that are open, or that fired after the first `skipped` events."""

@@ -39,17 +39,17 @@ struct BGPSetupCommand: ParsableCommand {
 
   func run() throws {
     let input = SetupInput(path: config)
-    let vips = try input.load().vips.filter { $0.bgp != nil }
+    let vips = try input.load().vips.with(.bgp)
     guard let daemon = vips.first?.bgp else {
       throw input.refusal("has no BGP VIP (add `reach: bgp` to a VIP; see docs/guides/bgp.md)")
     }
     let versions = Set(vips.flatMap(\.addresses).map(\.address.family.rawValue)).sorted()
     Terminal.write((daemon == .bird ? bird(versions) : frr(versions)) + "\n")
     var notes: [String] = []
-    if vips.contains(where: \.usesOffers) {
+    if vips.contains(where: { $0.handover == .offers }) {
       notes.append("Open UDP port \(SteeringTunnel.port) between the voters, which pass each other packets through it.")
     }
-    if vips.contains(where: \.servesAll) {
+    if vips.contains(where: { $0.servers == .all }) {
       notes += [
         "With `serve: all`, every ready member announces the VIP. Enable ECMP on the routers, not on this host:",
         "in BIRD by `merge paths on;` in the kernel protocol; in FRR by `maximum-paths \(VIPSteering.maximumMemberCount)`,",

@@ -28,7 +28,7 @@ struct CloudSetupCommand: ParsableCommand {
   func run() throws {
     let input = SetupInput(path: config)
     let file = try input.load()
-    guard file.vips.contains(where: { $0.reach != nil }) else {
+    guard file.vips.contains(where: { $0.announcement == .cloud }) else {
       throw input.refusal("has no VIP in a cloud (add `reach:` to a VIP; see docs/guides/cloud.md)")
     }
     let setup = CloudSetup(file: file)

@@ -31,7 +31,7 @@ package enum ConfigurationSummary {
     for vip in configuration.vips {
       let addresses =
         vip.addresses.map(\.description).joined(separator: ", ")
-        + (vip.reach.map { " by \($0.kind)" } ?? (vip.usesARP ? "" : " by bgp"))
+        + (vip.reach.map { " by \($0.kind)" } ?? (vip.announcement == .arp ? "" : " by bgp"))
       if let service = configuration.services.first(where: { $0.vip == vip.name }) {
         lines.append("VIP \(vip.name): \(addresses) on \(vip.interface), follows service \(service.name)")
         continue
@@ -40,7 +40,7 @@ package enum ConfigurationSummary {
       lines.append(
         "VIP \(vip.name): \(addresses) on \(vip.interface), prefers \(preferred), failback \(words(vip.failback))"
           + (vip.lease.map { ", needs a majority (lease \(Quantities.text($0)))" } ?? ""))
-      if vip.servesAll { lines.append("  served by all members") }
+      if vip.servers == .all { lines.append("  served by all members") }
     }
     lines += configuration.services.map { words($0, configuration) }
     for listener in configuration.listeners {

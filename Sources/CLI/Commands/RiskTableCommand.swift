@@ -9,7 +9,7 @@ struct RiskTableCommand: ParsableCommand {
     commandName: "risk-table", abstract: "Print the preflight's table.", shouldDisplay: false)
 
   func run() {
-    Terminal.write(table([.apply, .applyWithoutTrial, .rollback, .reload]) + table([.drain, .move, .removal]))
+    Terminal.write(table([.apply, .applyWithoutTrial, .rollback, .reload]) + table([.drain, .move, .removal, .order]))
   }
 
   private func table(_ commands: [PlannedCommand]) -> String {

@@ -29,6 +29,7 @@ struct ServerCommand: ParsableCommand {
       "The value for `weight`: 0 to 1000, or `default` for the configured weight.", valueName: "weight"))
   var weight: String?
 
+  @OptionGroup var force: ForceOption
   @OptionGroup var connection: ConnectionOptions
 
   private func request() throws -> APIServerRequest {
@@ -56,7 +57,9 @@ struct ServerCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
-    let response = try client.ask(Endpoints.server, request())
+    var request: APIServerRequest = try request()
+    request.force = force.field
+    let response = try client.ask(Endpoints.server, request)
     if connection.json { return Terminal.write(connection.line(response.bytes)) }
     let answer: APIServerAnswer = try response.value()
     let words =
@@ -77,4 +80,13 @@ struct ServerCommand: ParsableCommand {
           + "\n")
     }
   }
+}
+
+/// For orders that take servers from a pool.
+struct ForceOption: ParsableArguments {
+  @Flag(help: "Go on even if a VIP would lose its holder.")
+  var force: Bool = false
+
+  /// Older agents never see the field without the option.
+  var field: Bool? { force ? true : nil }
 }

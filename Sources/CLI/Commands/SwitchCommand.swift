@@ -31,6 +31,7 @@ struct SwitchCommand: ParsableCommand {
   @Flag(help: "Switch back to the configured pool.")
   var back = false
 
+  @OptionGroup var force: ForceOption
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
@@ -55,7 +56,7 @@ struct SwitchCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     var request = APISwitchRequest(route: route, pool: pool, back: back ? true : nil, by: Operator.name)
-    request.to = to
+    (request.to, request.force) = (to, force.field)
     let response = try client.ask(Endpoints.switchRoute, request)
     if connection.json { return Terminal.write(connection.line(response.bytes)) }
     let answer: APISwitchAnswer = try response.value()

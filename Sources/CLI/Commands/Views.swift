@@ -138,8 +138,22 @@ package struct Views {
         "this node has handed over VIP \(Words.printable(vip.name)), "
         + "but keeps the address, without answering ARP or NDP for it, until the open connections close\n"
     }
-    for vip in vips {
-      guard let why = vip.ineligible, vip.follows == nil else { continue }
+    let elected: [APIVIP] = vips.filter { $0.follows == nil }
+    let lines: [(before: String, vip: String, after: String)] = elected.flatMap { vip in
+      let next: [String] = vip.placement?.successors ?? []
+      return (next.isEmpty ? [] : [("next for", vip.name, Words.few(next))])
+        + (vip.placement?.excluded ?? []).filter { $0.cause != vip.ineligible }.map {
+          ("\($0.node) is excluded from", vip.name, $0.cause)
+        }
+    }
+    // Many VIPs share a line.
+    for (key, alike) in Dictionary(grouping: lines, by: { [$0.before, $0.after] }).sorted(by: {
+      $0.key.joined() < $1.key.joined()
+    }) {
+      text += Words.printable("\(key[0]) VIP \(Words.few(alike.map(\.vip))): \(key[1])") + "\n"
+    }
+    for vip in elected {
+      guard let why = vip.ineligible else { continue }
       text += "this node is not eligible to hold VIP \(Words.printable(vip.name)): \(Words.printable(why))\n"
     }
     return text + memberShares(vips)

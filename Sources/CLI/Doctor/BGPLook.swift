@@ -8,11 +8,11 @@ internal import Primitives
 
 enum BGPLook {
   static func look(_ bgp: BGPConfiguration?, _ cluster: ElectorConfiguration, agent: APIStatus?) -> [Finding] {
-    guard let bgp, cluster.vips.contains(where: { $0.bgp != nil }),
+    guard let bgp, cluster.vips.contains(where: { $0.announcement == .bgp }),
       cluster.members.contains(where: { $0.name == cluster.node && $0.role == .voter })
     else { return [] }
     if let agent, let sessions = agent.bgpSessions {
-      let unprobed = cluster.vips.filter { $0.bgp != nil && $0.isOnEveryVoter }.map {
+      let unprobed = cluster.vips.filter { $0.announcement == .bgp && $0.servers.areSteered }.map {
         Finding(
           .agent, .note, "no member can check that the routers accept VIP \($0.name), because each has its addresses",
           "test the VIP from a client")

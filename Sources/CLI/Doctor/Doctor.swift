@@ -312,7 +312,7 @@ package struct Doctor: Sendable {
     findings += BondLook.judge(
       silence: silence, detection: cluster.heartbeat * Int64(deadAfter),
       shortestLease: (cluster.vips.compactMap(\.lease) + (cluster.services ?? []).map(\.lease)).min())
-    let survivesPauses: Bool = cluster.vips.allSatisfy { $0.usesARP || $0.lease != nil }
+    let survivesPauses: Bool = cluster.vips.allSatisfy { $0.announcement == .arp || $0.servers == .leaseHolder }
     findings.append(
       Stalls.judge(
         stalls, (cluster.heartbeat, deadAfter), pauseTolerance: survivesPauses ? cluster.pauseTolerance : nil))

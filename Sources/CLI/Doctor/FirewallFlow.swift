@@ -50,7 +50,8 @@ extension FirewallFlow {
 
   /// Most firewalls admit ICMPv6 by its type, which is not read, so only a sure drop counts.
   private static func neighbourDiscovery(_ cluster: ElectorConfiguration) -> [FirewallFlow] {
-    cluster.vips.filter { $0.reach == nil && $0.bgp == nil }.flatMap { (vip: VIPConfiguration) -> [FirewallFlow] in
+    cluster.vips.filter { $0.announcement != .cloud && $0.announcement != .bgp }.flatMap {
+      (vip: VIPConfiguration) -> [FirewallFlow] in
       vip.addresses.map(\.address).filter { $0.family == .v6 }.map { (address: IPAddress) -> FirewallFlow in
         let group: IPAddress = IPAddress(v6High: 0xff02 << 48, low: 0x1_ff00_0000 | (address.low & 0xff_ffff))
         return FirewallFlow(

@@ -163,7 +163,7 @@ package enum InterfacesLook {
     if family == .v6, interface.ipv6IsDisabled == true {
       faults.append(ipv6Disabled(name, "heartbeats cannot be sent from this member's IPv6 address"))
     }
-    if cluster.transport != .multicast, cluster.vips.contains(where: { !$0.usesARP }) { return faults }
+    if cluster.transport != .multicast, cluster.vips.contains(where: { $0.announcement != .arp }) { return faults }
     for member in cluster.members where member.name != cluster.node && path < member.addresses.count {
       let address = member.addresses[path]
       guard !interface.addresses.isEmpty, !interface.addresses.contains(where: { $0.contains(address) }) else {
@@ -183,7 +183,7 @@ package enum InterfacesLook {
   ) -> [Finding] {
     let name = interface.link.name
     let vips = cluster.vips.filter { $0.interface == name }
-    let onLink = vips.filter { $0.bgp == nil }
+    let onLink = vips.filter { $0.announcement != .bgp }
     var faults: [Finding] = []
     let addresses = vips.flatMap(\.addresses)
     if interface.ipv6IsDisabled == true, let first = addresses.first(where: { $0.address.family == .v6 }) {

@@ -9,8 +9,8 @@ package enum SteeringLook {
 
   /// Nil if this node needs no tunnel. Without one, a BGP VIP with one holder loses only the connections of a handover.
   private static func severity(_ cluster: ElectorConfiguration) -> Finding.Level? {
-    guard cluster.isVoter, cluster.vips.contains(where: \.usesOffers) else { return nil }
-    return cluster.vips.contains(where: \.isOnEveryVoter) ? .failure : .warning
+    guard cluster.isVoter, cluster.vips.contains(where: { $0.handover == .offers }) else { return nil }
+    return cluster.vips.contains(where: \.servers.areSteered) ? .failure : .warning
   }
 
   static func look(_ network: NetworkFacts, _ cluster: ElectorConfiguration) -> [Finding] {
@@ -30,7 +30,7 @@ package enum SteeringLook {
     _ network: NetworkFacts, _ cluster: ElectorConfiguration, portIsTaken: Bool, hasVXLAN: () -> Bool?
   ) -> [Finding] {
     guard cluster.isVoter else { return [] }
-    let vips = cluster.vips.filter { $0.usesOffers || $0.steering != nil }
+    let vips = cluster.vips.filter { $0.handover == .offers || $0.steering != nil }
     var findings = Set(vips.map(\.interface)).sorted().filter { network[$0]?.usesLRO == true }.map {
       Finding(
         .interfaces, .warning,

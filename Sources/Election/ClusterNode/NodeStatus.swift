@@ -106,6 +106,8 @@ package struct StatusSnapshot: Sendable {
   package var paths = [PathView](repeating: PathView(), count: MemberIndex.limit * Arrival.pathLimit)
   /// `Grades.packed` of VIP i and member j, at i × `MemberIndex.limit` + j, for the slots in use.
   package var grades: [UInt64] = [UInt64](repeating: 0, count: VIPIndex.limit * MemberIndex.limit)
+  /// The advertised priorities, in the same places.
+  package var priorities: [UInt16] = [UInt16](repeating: 0, count: VIPIndex.limit * MemberIndex.limit)
   package var voters = VotersView()
   /// No member has heard this node yet, so it wants `Command.answeredElsewhere`.
   package var looksForHolders = false

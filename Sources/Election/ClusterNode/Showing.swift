@@ -32,6 +32,7 @@ extension NodeCore {
         let isThere = member == selfIndex.value || members.isAlive(MemberIndex(member))
         let grades = isThere ? candidacies[VIPIndex(slot), MemberIndex(member)].grades : nil
         status.grades[slot * MemberIndex.limit + member] = grades?.packed ?? 0
+        status.priorities[slot * MemberIndex.limit + member] = candidacies[VIPIndex(slot), MemberIndex(member)].priority
       }
     }
   }

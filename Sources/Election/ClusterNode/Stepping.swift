@@ -62,11 +62,11 @@ extension NodeCore {
       addressFailed(vip, now: now, effects: &effects)
       return true
     case .quietening(let handover, let deadline):
-      // A beaten holder may hand over to a member that is only the last resort too.
-      let isBeaten = candidacies[vip, selfIndex].isBeaten
+      // A beaten or drained holder may hand over to a member that is only the last resort too.
+      let mustLeave: Bool = candidacies[vip, selfIndex].isBeaten || handover.cause == .drained(selfIndex)
       if let to = handover.to,
         !(members.isAlive(to)
-          && (candidacies[vip, to].eligible || isBeaten && candidacies[vip, to].knownGrades.isAvailable))
+          && (candidacies[vip, to].eligible || mustLeave && candidacies[vip, to].knownGrades.isAvailable))
       {
         vips[vip.value].phase = .holding
         effects.append(.handoverCancelled(vip))

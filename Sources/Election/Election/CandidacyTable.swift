@@ -1,6 +1,7 @@
 // What every member announced about every VIP, this node included: the only ground on which ranks are compared, so that
 // nodes with different configurations still agree.
 
+package import Fitness
 package import Membership
 package import Primitives
 
@@ -48,20 +49,6 @@ package struct Candidacy: Hashable, Sendable {
 
   /// Its configuration gives the VIP the addresses of this digest. A member that does not tell (an older version) agrees.
   package func hasAddresses(_ digest: UInt32) -> Bool { digest == 0 || addresses == 0 || addresses == digest }
-}
-
-/// Who comes before whom: eligible before ineligible, higher priority, then the smaller name.
-package struct Rank: Comparable, Hashable, Sendable {
-  package var eligible: Bool
-  package var priority: UInt16
-  package var nameRank: Int
-
-  /// A smaller rank is worse.
-  package static func < (left: Rank, right: Rank) -> Bool {
-    if left.eligible != right.eligible { return right.eligible }
-    if left.priority != right.priority { return left.priority < right.priority }
-    return left.nameRank > right.nameRank
-  }
 }
 
 package struct CandidacyTable: ~Copyable, Sendable {

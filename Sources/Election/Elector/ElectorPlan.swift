@@ -66,7 +66,7 @@ struct ElectorPlan: Sendable {
       .init(secret: KeyDerivation.derive(.tunnel, from: $0, byteCount: SteeringTunnel.Token.secretByteCount))
     }
     // Such addresses are gated by heartbeats alone.
-    let servesAsStandby: Bool = configuration.vips.contains { $0.isServedByStandbys || $0.isOnEveryVoter }
+    let servesAsStandby: Bool = configuration.vips.contains { $0.servers == .standbys || $0.servers.areSteered }
     cluster = ClusterConfiguration(
       clusterName: configuration.clusterName, node: configuration.node, heartbeat: configuration.heartbeat,
       deadAfter: configuration.deadAfter, aloneAfter: configuration.aloneAfter,
@@ -78,13 +78,14 @@ struct ElectorPlan: Sendable {
         .init(
           name: $0.name, prefer: $0.prefer, failback: FailbackRule($0.failback), isConditional: $0.isConditional,
           announce: $0.announce, isGated: configuration.gateSlots?[$0.name] != nil,
-          keepsConnections: $0.usesOffers
-            ? hasTunnel && !$0.isOnEveryVoter
+          keepsConnections: $0.handover == .offers
+            ? hasTunnel && !$0.servers.areSteered
             : Self.pathOfConnections(of: $0, configuration) != nil || offPath[$0.name] != nil,
           lease: $0.lease,
           addresses: Self.digest(of: $0), service: Self.service(of: $0, configuration),
-          hasOwnLink: $0.usesARP && !configuration.interfaces.contains($0.interface) && !servesAsStandby,
-          pauseTolerance: $0.usesARP && !$0.usesOffers ? configuration.pauseTolerance ?? .zero : .zero)
+          hasOwnLink: $0.announcement == .arp && !configuration.interfaces.contains($0.interface) && !servesAsStandby,
+          pauseTolerance: $0.announcement == .arp && $0.handover != .offers
+            ? configuration.pauseTolerance ?? .zero : .zero)
       },
       services: (configuration.services ?? []).map {
         .init(name: $0.slotName, lease: $0.lease, node: configuration.node, prefer: $0.prefer)
@@ -95,13 +96,13 @@ struct ElectorPlan: Sendable {
   private static func digest(of vip: VIPConfiguration) -> UInt32 {
     var plain = AddressesDigest(vip.addresses.map(\.address)).value
     if let steering = vip.steering {
-      let kind = "steering \(steering.servesAll) \(steering.hasDirectListeners) \(vip.isOnEveryVoter)"
+      let kind = "steering \(vip.servers == .all) \(steering.hasDirectListeners) \(vip.servers.areSteered)"
       plain = StableHash.fold(StableHash.combine(UInt64(plain), StableHash.hash(kind)))
     }
-    if vip.bgp != nil { return StableHash.fold(StableHash.combine(UInt64(plain), StableHash.hash("bgp"))) }
+    if vip.announcement == .bgp { return StableHash.fold(StableHash.combine(UInt64(plain), StableHash.hash("bgp"))) }
     return vip.reach.map {
       StableHash.fold(
-        StableHash.combine(UInt64(plain), StableHash.hash($0.kind + (vip.isServedByStandbys ? "" : " leased"))))
+        StableHash.combine(UInt64(plain), StableHash.hash($0.kind + (vip.servers == .standbys ? "" : " leased"))))
     } ?? plain
   }
 
@@ -109,13 +110,14 @@ struct ElectorPlan: Sendable {
   var servedVIPs: [VIPConfiguration] {
     // Without the gate, a standby would respond to ARP.
     configuration.vips.filter {
-      ($0.isServedByStandbys || $0.isOnEveryVoter && configuration.gateSlots?[$0.name] != nil) && configuration.isVoter
+      ($0.servers == .standbys || $0.servers.areSteered && configuration.gateSlots?[$0.name] != nil)
+        && configuration.isVoter
     }
   }
 
   var offeredVIPs: [VIPConfiguration] {
     let hasSeats = configuration.isVoter && configuration.members.count <= SteeringView.seatCount
-    return hasSeats ? configuration.vips.filter(\.usesOffers) : []
+    return hasSeats ? configuration.vips.with(.offers) : []
   }
 
   /// The one that the VIP follows, by the hash of its slot's name; 0 for none.
@@ -130,7 +132,7 @@ struct ElectorPlan: Sendable {
   }
 
   private static func offPath(_ configuration: ElectorConfiguration) -> [String: [NodeName: LinkAddresses]] {
-    let vips = configuration.vips.filter { $0.usesARP && !configuration.interfaces.contains($0.interface) }
+    let vips = configuration.vips.filter { $0.announcement == .arp && !configuration.interfaces.contains($0.interface) }
     guard !vips.isEmpty, let known = configuration.otherAddresses else { return [:] }
     let networks = NetlinkConnection.ownNetworks()
     return vips.reduce(into: [:]) { all, vip in
@@ -147,7 +149,8 @@ struct ElectorPlan: Sendable {
   }
 
   private static func pathOfConnections(of vip: VIPConfiguration, _ configuration: ElectorConfiguration) -> Int? {
-    guard vip.usesARP, let path = configuration.interfaces.firstIndex(of: vip.interface), path < Arrival.pathLimit,
+    guard vip.announcement == .arp, let path = configuration.interfaces.firstIndex(of: vip.interface),
+      path < Arrival.pathLimit,
       configuration.members.allSatisfy({ path < $0.addresses.count })
     else { return nil }
     return path

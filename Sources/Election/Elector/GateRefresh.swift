@@ -46,7 +46,7 @@ struct GateRefresh {
 
   /// After a new configuration. VIPs that stay keep their slots in the node and in the gate. Allocates.
   mutating func assign(_ node: borrowing ClusterNode<HeartbeatAuthenticator>, _ plan: ElectorPlan) {
-    let served = plan.servedVIPs.filter(\.isServedByStandbys).compactMap { plan.configuration.gateSlots?[$0.name] }
+    let served = plan.servedVIPs.with(.standbys).compactMap { plan.configuration.gateSlots?[$0.name] }
     for slot in servedSlots where !served.contains(slot) { deadlines?.stopServing(slot) }
     servedSlots = served
     steering.assign(node, plan)
@@ -150,7 +150,7 @@ struct GateRefresh {
     let resumesTerm: Bool = !forwarding[vip.value].isKeeping && now < forwarding[vip.value].until
     if !resumesTerm { forwarding[vip.value] = (now + ElectionLimits.connectionsKept, false) }
     // A returning holder must accept offers until its gate opens.
-    guard let deadlines, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
+    guard let deadlines, slots[vip.value] != Self.none, !steering.has(vip) else { return }
     if keeper.flatMap({ address(of: $0, beside: vip) }) == nil {
       forwarding[vip.value].until = Instant(nanoseconds: 0)
       deadlines.endConnections(slots[vip.value])
@@ -165,7 +165,7 @@ struct GateRefresh {
   }
 
   func redirectUnknown(_ vip: VIPIndex, to member: MemberIndex?) {
-    guard let deadlines, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
+    guard let deadlines, slots[vip.value] != Self.none, !steering.has(vip) else { return }
     let (slot, until): (Int, Instant) = (slots[vip.value], forwarding[vip.value].until)
     let next: LinkAddresses? = member.flatMap { address(of: $0, beside: vip) }
     if !forwarding[vip.value].isKeeping {
@@ -177,7 +177,7 @@ struct GateRefresh {
   /// Segments of the new holder's own connections may still travel down the chain, and must not be reset here.
   mutating func noteOtherHolder(of vip: VIPIndex, now: Instant) {
     if !forwarding[vip.value].isKeeping, !isOpen[vip.value] { forwarding[vip.value].until = Instant(nanoseconds: 0) }
-    guard forwarding[vip.value].isKeeping, slots[vip.value] != Self.none, !steering.usesOffers(vip) else { return }
+    guard forwarding[vip.value].isKeeping, slots[vip.value] != Self.none, !steering.has(vip) else { return }
     deadlines?.dropStrays(slots[vip.value], until: now + Self.straysDropped)
   }
 

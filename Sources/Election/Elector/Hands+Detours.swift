@@ -32,7 +32,8 @@ extension Hands {
       // A detour's IPv6 route would replace the announced one, and the daemon would never learn of the withdrawal.
       guard routes.present.isDisjoint(with: kept.addresses.map(\.prefix.address)) else { return false }
       // A node that hears no successor may lack the routes from which a detour is made.
-      return names.vips[slot]?.bgp != nil ? kept.successor != nil : kept.holder != nil && kept.looksWithout == 0
+      return names.vips[slot]?.announcement == .bgp
+        ? kept.successor != nil : kept.holder != nil && kept.looksWithout == 0
     }
     guard !due.isEmpty, let all = try? netlink.addresses() else { return }
     let own = Set(all.map(\.prefix.address))
@@ -100,7 +101,9 @@ extension Hands {
     guard let configuration = names.vips[vip.value] else { return nil }
     let target = address.prefix.address
     let own = otherAddresses.filter { $0.prefix.address.family == target.family && !$0.prefix.address.isLinkLocal }
-    if configuration.bgp != nil { return target.family == .v4 ? .ordinaryRoutes : routedWay(to: target, from: own) }
+    if configuration.announcement == .bgp {
+      return target.family == .v4 ? .ordinaryRoutes : routedWay(to: target, from: own)
+    }
     guard let holder = connections[vip.value].kept?.holder, let path = plan.pathOfConnections(ofVIP: configuration.name)
     else { return nil }
     let sources =
@@ -124,7 +127,8 @@ extension Hands {
     guard let kept = connections[vip.value].kept else { return [] }
     // A connection by IPVS has no socket that would give it an exception.
     let virtual = Set(ForwardedConnections.virtual.keys.map(\.address))
-    let uplinks = names.vips[vip.value]?.bgp == nil ? [] : interfaces.uplinks(gated: plan.configuration).map(\.index)
+    let uplinks =
+      names.vips[vip.value]?.announcement != .bgp ? [] : interfaces.uplinks(gated: plan.configuration).map(\.index)
     return kept.addresses.compactMap { address in
       let networks = all.filter { !uplinks.contains($0.interface) }.filter { other in
         !virtual.contains(address.prefix.address) && other.interface != address.interface

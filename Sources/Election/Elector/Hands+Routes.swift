@@ -27,26 +27,26 @@ struct RouteState {
 
 extension Hands {
   func noteHandover(of vip: VIPIndex, isUnderWay: Bool) {
-    guard let vip = names.vips[vip.value], vip.bgp != nil else { return }
+    guard let vip = names.vips[vip.value], vip.announcement == .bgp else { return }
     routes.announced.noteHandover(of: vip.addresses.map(\.address), isUnderWay: isUnderWay)
   }
 
   /// Such a node is useless even as a last resort. Its claim would block members that hear it, but that it cannot hear.
   func lacksFuse(for vip: String) -> Bool {
-    routes.device == nil && plan.configuration.vips.contains { $0.name == vip && $0.bgp != nil }
+    routes.device == nil && plan.configuration.vips.contains { $0.name == vip && $0.announcement == .bgp }
   }
 
   /// A restart of the routing daemon or a session's flap moves the VIP, but leaves this node able to serve.
   func keepsConnections(despite standing: VIPStanding) -> Bool {
     standing.isUnrouted == true && !standing.strict && tunnel.hasWorked
-      && plan.offeredVIPs.contains { $0.name == standing.vip && !$0.isOnEveryVoter }
+      && plan.offeredVIPs.contains { $0.name == standing.vip && !$0.servers.areSteered }
   }
 
   func updateRoutes() {
     let device = interfaces[RouteFuse.device].flatMap { $0.isUp ? $0.index : nil }
     if exchange(&routes.device, with: device) != device {
       routes.present = []
-      tellStandings(of: plan.configuration.vips.filter { $0.bgp != nil }.map(\.name))
+      tellStandings(of: plan.configuration.vips.with(.bgp).map(\.name))
     }
     guard let device else { return routes.announced = AnnouncedRoutes() }
     let now = Clock.monotonic
@@ -89,7 +89,7 @@ extension Hands {
 
   private var routedAddresses: [IPAddress: Bool] {
     var all: [IPAddress: Bool] = [:]
-    for case (let slot, let addresses?) in held.enumerated() where names.vips[slot]?.bgp != nil {
+    for case (let slot, let addresses?) in held.enumerated() where names.vips[slot]?.announcement == .bgp {
       let deadline = gateSlot(VIPIndex(slot)).flatMap { deadlines?.deadline(of: $0) }
       for address in addresses { all[address.prefix.address] = Clock.boot < deadline ?? .distantFuture }
     }

@@ -43,7 +43,7 @@ extension Hands {
     let wanted = vips.flatMap { vip in interfaces.addresses(of: vip, beside: otherAddresses).map { (vip.name, $0) } }
     served.errors = [:]
     let steered = exchange(
-      &served.steered, with: Set(vips.filter(\.isOnEveryVoter).flatMap(\.addresses).map(\.address)))
+      &served.steered, with: Set(vips.filter(\.servers.areSteered).flatMap(\.addresses).map(\.address)))
     for address in exchange(&served.present, with: wanted.map(\.1)) where !served.contains(address) {
       let isHeld = held.contains { $0?.contains { Self.same($0, address) } ?? false }
       // Offers would go on finding connections that cannot receive anything. After `serve: all` ends, the holder keeps its own.

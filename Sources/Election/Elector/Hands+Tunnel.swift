@@ -58,7 +58,7 @@ extension Hands {
       if isAlive { tunnel.seats[seat]?.hasOurKey = snapshot.members[seat].hasOurKey }
     }
     tunnel.joinedVIPs = []
-    for case (let slot, let vip?) in names.vips.enumerated() where vip.servesAll {
+    for case (let slot, let vip?) in names.vips.enumerated() where vip.servers == .all {
       let view = snapshot.vips[slot]
       if let holder = view.holder?.value, let seat = tunnel.seats[holder] {
         guard seat.peer.isReached, view.otherAddresses >> UInt64(holder) & 1 == 0 else { continue }
@@ -84,9 +84,9 @@ extension Hands {
     // A BGP cluster need not open the port. Offers must not stall its connections behind DNAT then.
     let isUnused =
       !tunnel.hasWorked && Clock.monotonic - startedAt > .seconds(1)
-      && !plan.offeredVIPs.contains(where: \.isOnEveryVoter)
+      && !plan.offeredVIPs.contains(where: \.servers.areSteered)
     deadlines.setPeers(reached: reached, present: isUnused ? 0 : tunnel.mask(\.isPresent))
-    guard plan.hasTunnel != (reached != 0), plan.offeredVIPs.contains(where: { !$0.isOnEveryVoter }) else { return }
+    guard plan.hasTunnel != (reached != 0), plan.offeredVIPs.contains(where: { !$0.servers.areSteered }) else { return }
     plan = .varied(plan.configuration, hasTunnel: reached != 0)
     tellNode(.reconfigure(plan, revision: nil))
   }
@@ -94,11 +94,12 @@ extension Hands {
   private func storeTunnel(in deadlines: GateDeadlines, probes: Bool) {
     let underlay = interfaces.underlay(of: plan.configuration)
     let mtu = underlay.map { SteeringTunnel.mtu(over: $0, family: plan.addresses[0].family) } ?? 0
-    let uplink = plan.offeredVIPs.contains { $0.bgp != nil } ? interfaces.mainUplink(gated: plan.configuration) : nil
+    let uplink =
+      plan.offeredVIPs.contains { $0.announcement == .bgp } ? interfaces.mainUplink(gated: plan.configuration) : nil
     deadlines.setTunnel(device: tunnelDevice ?? 0, mtu: mtu, tokens: plan.tokens)
     for vip in plan.offeredVIPs {
       guard let slot = plan.configuration.gateSlots?[vip.name],
-        let link = (vip.bgp == nil ? nil : uplink) ?? interfaces[vip.interface]
+        let link = (vip.announcement != .bgp ? nil : uplink) ?? interfaces[vip.interface]
       else { continue }
       let own = otherAddresses.filter { $0.interface == link.index }.map(\.prefix.address)
       let v6 = own.first { $0.family == .v6 && $0.isLinkLocal } ?? own.first { $0.family == .v6 } ?? .anyV6
@@ -106,7 +107,7 @@ extension Hands {
     }
     // On a LAN, a member that is unreachable on the VIPs' own interface may be unable to respond to clients.
     let usable = plan.configuration.interfaces.enumerated().map { path, interface in
-      path == 0 || plan.offeredVIPs.allSatisfy { $0.bgp != nil || $0.interface == interface }
+      path == 0 || plan.offeredVIPs.allSatisfy { $0.announcement == .bgp || $0.interface == interface }
     }
     for member in plan.configuration.members {
       guard let seat = names.memberIndex(member.name)?.value, seat < SteeringView.seatCount else { continue }
@@ -133,7 +134,7 @@ extension Hands {
 
   /// With ECMP, a member that cannot pass segments to the others would reset their connections.
   func sharesRoute(of vip: VIPConfiguration) -> Bool {
-    guard tunnel.joinedVIPs.contains(vip.name), vip.bgp != nil, let deadlines,
+    guard tunnel.joinedVIPs.contains(vip.name), vip.announcement == .bgp, let deadlines,
       let slot = plan.configuration.gateSlots?[vip.name]
     else {
       return false
@@ -143,11 +144,13 @@ extension Hands {
 
   /// The others would pass connections to this node, since its tunnel responds.
   func steeringProblem(of name: String) -> String? {
-    guard tunnel.probeAt != nil, let vip = plan.offeredVIPs.first(where: { $0.name == name && $0.isOnEveryVoter })
+    guard tunnel.probeAt != nil, let vip = plan.offeredVIPs.first(where: { $0.name == name && $0.servers.areSteered })
     else {
       return nil
     }
-    if vip.usesARP, interfaces[vip.interface]?.hardwareAddress == 0 { return "steering needs an Ethernet interface" }
+    if vip.announcement == .arp, interfaces[vip.interface]?.hardwareAddress == 0 {
+      return "steering needs an Ethernet interface"
+    }
     return plan.configuration.gateSlots?[name] == nil ? "steering needs the kernel gate" : served.errors[name]
   }
 

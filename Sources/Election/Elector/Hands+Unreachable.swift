@@ -10,7 +10,7 @@ extension Hands {
   func noteSuccessor(_ holder: MemberIndex, of vip: VIPIndex, relays: Bool) {
     guard let kept = connections[vip.value].kept, names.members[holder.value] != plan.configuration.node else { return }
     // Offers find the connections from any holder.
-    if kept.successor == nil || kept.successorRelays && relays || names.vips[vip.value]?.usesOffers == true {
+    if kept.successor == nil || kept.successorRelays && relays || names.vips[vip.value]?.handover == .offers {
       connections[vip.value].kept?.successor = holder
       connections[vip.value].kept?.successorRelays = relays
     } else if kept.successor != holder {

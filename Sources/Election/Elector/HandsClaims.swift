@@ -33,7 +33,8 @@ extension Hands {
       probe(plan.addresses[0], through: interfaces[plan.configuration.interfaces[0]])
     }
     for slot in held.indices {
-      guard let addresses = held[slot], let since = acquiringSince[slot], names.vips[slot]?.usesARP != false else {
+      guard let addresses = held[slot], let since = acquiringSince[slot], names.vips[slot]?.announcement ?? .arp == .arp
+      else {
         continue
       }
       if claims[slot].takeEnd(isProbed: addresses.allSatisfy { $0.prefix.address.family == .v4 }, now: now) {
@@ -55,7 +56,7 @@ extension Hands {
 
   func probeForHolders(now: Instant) {
     guard search.takeProbe(now: now) else { return }
-    for case (let slot, let vip?) in names.vips.enumerated() where held[slot] == nil && vip.usesARP {
+    for case (let slot, let vip?) in names.vips.enumerated() where held[slot] == nil && vip.announcement == .arp {
       for prefix in vip.addresses { probe(prefix.address, through: interfaces[vip.interface]) }
     }
   }
@@ -113,7 +114,7 @@ extension Hands {
 
   private func weigh(_ claim: NeighbourClaim, interface: UInt32, now: Instant) {
     // A cloud's network, or a router with proxy ARP, responds for every address that it knows.
-    for vip in plan.configuration.vips where !vip.usesARP {
+    for vip in plan.configuration.vips where vip.announcement != .arp {
       if vip.addresses.contains(where: { $0.address == claim.address }) { return }
     }
     let slot = held.firstIndex { held in

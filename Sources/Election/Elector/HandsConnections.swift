@@ -148,7 +148,8 @@ extension Hands {
     deadlines?.prolongConnections(kept.gate, until: Instant(nanoseconds: 0))
     for address in kept.addresses { removeOrOwe(address) }
     // IPv6 has ignored the advertisements of later holders. The response to a probe corrects this host's neighbour cache.
-    for address in kept.addresses where address.prefix.address.family == .v6 && names.vips[vip.value]?.usesARP == true {
+    for address in kept.addresses
+    where address.prefix.address.family == .v6 && names.vips[vip.value]?.announcement == .arp {
       probe(address.prefix.address, through: interfaces.links.first { $0.index == address.interface })
     }
     for detour in kept.detours ?? [] { detour.remove(on: netlink) }

@@ -36,6 +36,7 @@ extension Hands {
           otherAddresses: members(in: view.otherAddresses)))
       vips[vips.count - 1].isPlanned = vips[vips.count - 1].role == .holder && view.cause.wasAskedFor
       vips[vips.count - 1].grades = order.map { picture.snapshot.grades[slot * MemberIndex.limit + $0] }
+      vips[vips.count - 1].priorities = order.map { picture.snapshot.priorities[slot * MemberIndex.limit + $0] }
       vips[vips.count - 1].changedAt = view.since
       vips[vips.count - 1].wasVacant = view.toldBy == nil && view.cause == .vacant
       vips[vips.count - 1].isHeldByDeafMember = view.ineligible == .unheard

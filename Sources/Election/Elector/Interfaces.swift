@@ -51,7 +51,7 @@ struct Interfaces {
           && $0.prefix.address != prefix.address
       }
       return InterfaceAddress(
-        interface: link.index, prefix: prefix, isOurs: true, noPrefixRoute: routed || vip.bgp != nil)
+        interface: link.index, prefix: prefix, isOurs: true, noPrefixRoute: routed || vip.announcement == .bgp)
     }
   }
 

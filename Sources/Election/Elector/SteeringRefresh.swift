@@ -12,8 +12,7 @@ struct SteeringRefresh {
   private struct Entry {
     var vip: VIPIndex
     var slot: Int
-    var servesAll: Bool
-    var isOnEveryVoter: Bool
+    var servers: VIPConfiguration.Servers
     /// Routers follow a planned move late, so the previous holder passes packets on until then.
     var forwardsUntil = Instant(nanoseconds: 0)
   }
@@ -28,7 +27,7 @@ struct SteeringRefresh {
     let before = exchange(&entries, with: [])
     for vip in plan.offeredVIPs where node.selfIndex.value < SteeringView.seatCount {
       guard let index = node.vipIndex(vip.name), let slot = plan.configuration.gateSlots?[vip.name] else { continue }
-      var entry = Entry(vip: index, slot: slot, servesAll: vip.servesAll, isOnEveryVoter: vip.isOnEveryVoter)
+      var entry = Entry(vip: index, slot: slot, servers: vip.servers)
       if let old = before.first(where: { $0.slot == slot }) { entry.forwardsUntil = old.forwardsUntil }
       entries.append(entry)
     }
@@ -45,20 +44,20 @@ struct SteeringRefresh {
     deadlines.keepTunnel(seat: node.selfIndex.value, until: keptUntil)
     for entry in entries {
       let (slot, view) = (entry.slot, node.steeringView(entry.vip, now: now))
-      deadlines.setView(of: slot, ready: entry.servesAll ? view.ready : 0, holder: view.holder)
-      if entry.isOnEveryVoter { deadlines.prolongConnections(slot, until: keptUntil) }
-      deadlines.steer(slot, until: entry.isOnEveryVoter ? deadline : min(deadline, entry.forwardsUntil))
+      deadlines.setView(of: slot, ready: entry.servers == .all ? view.ready : 0, holder: view.holder)
+      if entry.servers.areSteered { deadlines.prolongConnections(slot, until: keptUntil) }
+      deadlines.steer(slot, until: entry.servers.areSteered ? deadline : min(deadline, entry.forwardsUntil))
     }
   }
 
   /// A previous holder must pass new connections on before its next heartbeat, because a stop closes its listeners sooner.
   func followSuccessors(_ node: borrowing ClusterNode<HeartbeatAuthenticator>, now: Instant, bootNow: Instant) {
-    for entry in entries where !entry.servesAll && bootNow < entry.forwardsUntil {
+    for entry in entries where entry.servers != .all && bootNow < entry.forwardsUntil {
       deadlines?.setView(of: entry.slot, ready: 0, holder: node.steeringView(entry.vip, now: now).holder)
     }
   }
 
-  func usesOffers(_ vip: VIPIndex) -> Bool { entries.contains { $0.vip == vip } }
+  func has(_ vip: VIPIndex) -> Bool { entries.contains { $0.vip == vip } }
 
   /// Comes before the gate shuts for a planned move or a lost route. False for a VIP without offers.
   mutating func keepConnections(_ vip: VIPIndex, now: Instant) -> Bool {

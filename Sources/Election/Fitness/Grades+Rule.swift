@@ -15,6 +15,11 @@ extension Grades {
     isAvailable && isBetter(than: other, without: Checks()) && isBetter(than: other, without: advisory)
   }
 
+  /// A drained holder hands over to a last resort that fails no further requirement, because a shared fault decides nothing.
+  package func mayRelieve(_ holder: Grades) -> Bool {
+    isAvailable && bad.intersection(.requirements).isSubset(of: holder.bad)
+  }
+
   /// The first class of checks in which the two are known to differ decides, so a fault that both have decides nothing.
   private func isBetter(than other: Grades, without ignored: Checks) -> Bool {
     func verdict(_ checks: Checks) -> Bool? {

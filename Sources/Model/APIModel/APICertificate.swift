@@ -123,4 +123,6 @@ extension Endpoints {
 /// The part of the agent that reads certificates, as other features see it.
 package protocol CertificateListing: Sendable {
   var certificates: [APICertificate] { get }
+  /// Warnings about host names that a replaced file no longer covers, by its path.
+  var namesLost: [String: String] { get }
 }

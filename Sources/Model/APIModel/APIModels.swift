@@ -188,6 +188,8 @@ package struct APIVIP: Codable, Equatable, Sendable {
   package var shares: [APIMemberShare]?
   /// Of the living voters that send grades.
   package var checks: [APIMemberChecks]?
+  /// Absent without an elector. A service's VIP has that of the service.
+  package var placement: APIPlacement?
 
   package init(
     name: String, addresses: [String], interface: String, holder: String?, since: APITime?, cause: String,
@@ -214,7 +216,7 @@ package struct APIVIP: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case reach, serve, shares, checks
+    case reach, serve, shares, checks, placement
     case name, addresses, interface, holder, since, cause, quorum, term, fence, ineligible, eligible, requires, holders,
       follows, keepalived
     case claimedBy = "claimed_by"

@@ -231,6 +231,8 @@ package struct APIServerRequest: Codable, Equatable, Sendable, OperatorOrder {
   /// 0 to 1,000; -1: what the configuration says.
   package var weight: Int?
   package var by: String?
+  /// Overrides a refusal of the preflight.
+  package var force: Bool?
 
   package init(
     pool: String, server: String, state: ServerAdministration? = nil, weight: Int? = nil, by: String? = nil
@@ -275,6 +277,8 @@ package struct APISwitchRequest: Codable, Equatable, Sendable, OperatorOrder {
   /// To the pool of the configuration, whichever that is; a switch of a route that is not there is forgotten.
   package var back: Bool?
   package var by: String?
+  /// Overrides a refusal of the preflight.
+  package var force: Bool?
 
   package init(route: String, pool: String?, back: Bool? = nil, by: String? = nil) {
     self.route = route

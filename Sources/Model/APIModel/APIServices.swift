@@ -77,6 +77,9 @@ package struct APIService: Codable, Equatable, Sendable {
   /// that keep no copies.
   @OrNull package var acknowledgements: Int?
   @OrEmpty package var members: [APIServiceMember]
+  package var placement: APIPlacement?
+  /// The leader has handed over as planned, a moment ago. Only the agent's own parts see this.
+  package var wasHandedOver: Bool = false
 
   package init(
     name: String, leader: String?, term: UInt64?, leaseMilliseconds: Double?, state: String, kind: String = "run",
@@ -97,7 +100,7 @@ package struct APIService: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case name, leader, term, state, kind, vip, since, paused, acknowledgements, members
+    case name, leader, term, state, kind, vip, since, paused, acknowledgements, members, placement
     case leaseMilliseconds = "lease_ms"
   }
 }

@@ -107,6 +107,10 @@ package struct APIStatus: Codable, Equatable, Sendable {
     self.stateDirectory = stateDirectory
   }
 
+  /// By VIP.
+  package var reach: [String: APIReach] { vips.reduce(into: [:]) { $0[$1.name] = $1.reach } }
+  package var shares: [String: [APIMemberShare]] { vips.reduce(into: [:]) { $0[$1.name] = $1.shares } }
+
   enum CodingKeys: String, CodingKey {
     case verdict, reasons, conditions, cluster, node, version, started, members, vips, services, pools, listeners,
       drains,

@@ -148,6 +148,8 @@ package struct APIZoneOrder: Codable, Equatable, Sendable, OperatorOrder {
   @OrEmpty package var add: [String] = []
   @OrEmpty package var remove: [String] = []
   package var by: String?
+  /// Overrides a refusal of the preflight.
+  package var force: Bool?
 
   package init(names: [String]) { self.names = names }
 }

@@ -46,10 +46,10 @@ package struct Condition: Codable, Hashable, Sendable {
   package var nodes: [String]
 
   package init(
-    _ severity: Severity, _ code: Code, _ subject: Subject, _ message: String, remedy: String? = nil,
+    as severity: Severity? = nil, _ code: Code, _ subject: Subject, _ message: String, remedy: String? = nil,
     nodes: [String] = []
   ) {
-    self.severity = severity
+    self.severity = severity ?? code.row.severity
     self.code = code
     self.subject = subject
     self.message = message

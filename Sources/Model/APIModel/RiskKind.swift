@@ -9,6 +9,8 @@ package enum PlannedCommand: String, CaseIterable, Sendable {
   case drain
   case move
   case removal = "members remove"
+  /// Also `switch`, `label`, `forget` and `leave --now`.
+  case order = "server"
 }
 
 package enum RiskVerdict: Equatable, Sendable {
@@ -24,7 +26,7 @@ package enum RiskKind: CaseIterable, Sendable {
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
-    tunnelBroken, sharedTunnelBroken, connectionsReset, leaderLacks, clusterSplit, writesLost
+    tunnelBroken, sharedTunnelBroken, connectionsReset, leaderLacks, clusterSplit, writesLost, vipUnheld
 
   private struct Row {
     let meaning: String
@@ -181,6 +183,10 @@ package enum RiskKind: CaseIterable, Sendable {
       Row(
         "The member may have the only copy of a service's writes.",
         needsConsent: [.removal])
+    case .vipUnheld:
+      Row(
+        "A VIP would lose its holder to a strict `pool` requirement, or the file removes the last VIP.",
+        needsForce: [.apply, .applyWithoutTrial, .rollback, .reload, .drain, .order])
     }
   }
 }

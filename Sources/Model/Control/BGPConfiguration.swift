@@ -15,9 +15,6 @@ package struct BGPConfiguration: Codable, Hashable, Sendable {
 }
 
 extension VIPConfiguration {
-  /// It has a quorum, so the gate must guard every uplink.
-  package var isFencedRoute: Bool { bgp != nil && lease != nil }
-
   /// The addresses as the interface has them. FRR would prefer the connected route of a /32 to ours, and then export nothing.
   package var assignedAddresses: [AddressPrefix] {
     guard bgp == .frr else { return addresses }

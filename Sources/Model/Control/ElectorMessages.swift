@@ -233,6 +233,8 @@ package struct VIPStatus: Codable, Equatable, Sendable {
   package var failovers: UInt64 = 0
   /// `Grades.packed`, in the order of `ElectorStatus.members`.
   package var grades: [UInt64]?
+  /// The advertised priorities, in the same order.
+  package var priorities: [UInt16]?
 
   package init(
     name: String, holder: NodeName?, role: VIPRole, sinceUnixNanoseconds: Int64, cause: String, ineligible: String?,

@@ -53,6 +53,11 @@ package struct Requirement: Codable, Hashable, Sendable {
       }
     }
 
+    /// A failure counts within this time, unless a script hangs. The balancer's checks have their own evidence.
+    package var detectionTime: TimeSpan {
+      if case .script(let check) = self { check.every * Int64(check.fall + 1) } else { isOutside ? .seconds(2) : .zero }
+    }
+
     /// `script /usr/local/bin/uplink`.
     package var words: String {
       switch self {
@@ -80,6 +85,23 @@ package struct Requirement: Codable, Hashable, Sendable {
 extension VIPConfiguration {
   /// It requires the balancer or a pool.
   package var needsBalancer: Bool { requires.contains { !$0.kind.isOutside } }
+  /// The requirements that depend on no process of Afloat.
+  package var outsideChecks: Checks {
+    Checks(requires.indices.filter { requires[$0].kind.isOutside }.map(Checks.requirement))
+  }
+}
+
+extension IPAddress {
+  /// A listener that binds this address gets the clients of `address`.
+  package func receives(at address: IPAddress) -> Bool {
+    self == address || (isUnspecified && family == address.family)
+  }
+}
+
+extension ListenerConfiguration {
+  package func receives(at vip: VIPConfiguration) -> Bool {
+    bind.contains { end in vip.addresses.contains { end.address.receives(at: $0.address) } }
+  }
 }
 
 /// The agent's judgement of all of a VIP's requirements at this node.

@@ -42,19 +42,8 @@ extension VIPReach: CustomStringConvertible {
 }
 
 extension VIPConfiguration {
-  /// Clients find the holder by ARP or neighbour discovery.
-  package var usesARP: Bool { reach == nil && bgp == nil }
-
-  /// A cloud moves addresses slowly, so without quorum every voter serves the traffic that reaches it.
-  package var isServedByStandbys: Bool { reach != nil && lease == nil }
-
-  /// Steering leaves open connections on a standby, and so does a cloud's load balancer.
-  package var keepsClientsOnStandbys: Bool { isOnEveryVoter || isServedByStandbys && reach?.probePort != nil }
-
-  /// A planned handover ends its open connections, whatever the members can do.
-  package var losesConnections: Bool { lease != nil || reach != nil && !keepsClientsOnStandbys }
   /// The agent decides whether this node is eligible.
-  package var isConditional: Bool { !requires.isEmpty || !usesARP || steering != nil }
+  package var isConditional: Bool { !requires.isEmpty || announcement != .arp || steering != nil }
 
   /// The cloud rewrites the VIP's address to one of the machine's own.
   package func isTranslated(by cloud: CloudConfiguration?) -> Bool { reach == .publicIP && cloud?.provider != .hetzner }

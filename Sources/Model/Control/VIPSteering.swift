@@ -19,14 +19,6 @@ package struct VIPSteering: Codable, Hashable, Sendable {
   package init() {}
 }
 
-extension VIPConfiguration {
-  package var servesAll: Bool { steering?.servesAll == true }
-  /// Every voter has the addresses behind its gate, and accepts packets from the tunnel.
-  package var isOnEveryVoter: Bool { servesAll || steering?.hasDirectMembers == true }
-  /// Members find a connection's owner through the tunnel.
-  package var usesOffers: Bool { isOnEveryVoter || bgp != nil && lease == nil }
-}
-
 /// The elector's view of the tunnel.
 package struct SteeringStatus: Codable, Equatable, Sendable {
   package struct VIP: Codable, Equatable, Sendable {

@@ -13,7 +13,7 @@ package struct ChangeScope: Equatable, Sendable {
   package let voterChangeCount: Int
 
   package init(from before: Configuration, to after: Configuration, keysDiffer: Bool) {
-    func needsQuorum(_ one: Configuration) -> Set<String> { Set(one.vips.filter { $0.lease != nil }.map(\.name)) }
+    func needsQuorum(_ one: Configuration) -> Set<String> { Set(one.vips.with(.leaseHolder).map(\.name)) }
     func voters(_ one: Configuration) -> Set<NodeName> { Set(one.cluster?.voterNames ?? []) }
     func members(_ one: Configuration) -> Set<MemberConfiguration> { Set(one.cluster?.members ?? []) }
     func services(_ one: Configuration) -> Set<ServiceConfiguration> {

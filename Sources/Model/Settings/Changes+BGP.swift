@@ -10,12 +10,12 @@ extension Configuration {
 
   /// The key `reach` fills two properties. Of `steering`, only `serve` is a key of the VIP.
   func vipChanges(to next: Configuration) -> [String] {
-    func reach(_ vip: VIPConfiguration) -> String { vip.bgp == nil ? vip.reach?.description ?? "arp" : "bgp" }
+    func reach(_ vip: VIPConfiguration) -> String { vip.announcement != .bgp ? vip.reach?.description ?? "arp" : "bgp" }
     var (after, lines) = (next.vips, [String]())
     for (index, new) in next.vips.enumerated() {
       guard let old = vips.first(where: { $0.name == new.name }) else { continue }
-      if old.servesAll != new.servesAll {
-        lines.append("VIP \(new.name): serve \(new.servesAll ? "holder → all" : "all → holder")")
+      if (old.servers == .all) != (new.servers == .all) {
+        lines.append("VIP \(new.name): serve \(new.servers == .all ? "holder → all" : "all → holder")")
       }
       after[index].steering = old.steering
       guard old.bgp != new.bgp else { continue }

@@ -9,7 +9,7 @@ extension Configuration {
     guard let cluster, cluster.members.count > 1 else { return [] }
     return carrierWarnings
       + vips.compactMap { vip in
-        guard vip.usesARP, !cluster.interfaces.contains(vip.interface),
+        guard vip.announcement == .arp, !cluster.interfaces.contains(vip.interface),
           !services.contains(where: { $0.vip == vip.name }),
           let there = own[vip.interface], !vip.keepsConnectionsWithoutHeartbeats(members: cluster.members, own: there)
         else { return nil }

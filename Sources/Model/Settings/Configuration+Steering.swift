@@ -30,7 +30,7 @@ extension Configuration {
   /// Each member counts for itself. A client's address always leads to one member, so limits by that address stay exact.
   package var multipliedLimits: [String] {
     guard let count = cluster?.leaders.count, count > 1 else { return [] }
-    let addresses = vips.filter(\.servesAll).flatMap(\.addresses).map(\.address)
+    let addresses = vips.with(.all).flatMap(\.addresses).map(\.address)
     let shared = listeners.filter { listener in addresses.contains { !listener.endpoints(at: $0).isEmpty } }
     var lines: [String] = []
     func note(_ subject: String, _ limit: Int?) {

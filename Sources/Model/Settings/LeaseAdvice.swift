@@ -25,7 +25,7 @@ package enum LeaseAdvice {
       : "even the longest lease, \(Quantities.text(better)), is too short: "
         + (stall < better ? "use it with a shorter cluster.heartbeat, or " : "") + "remove the cause of the stalls"
     return Condition(
-      .warning, .leaseTooShort, subject,
+      .leaseTooShort, subject,
       "the lease of \(name) is \(Quantities.text(lease)), and this machine stalled for \(stall.milliseconds) ms: "
         + "the stall plus \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) is longer than the lease, "
         + "so such a stall can cause a failover (\(remedy))")

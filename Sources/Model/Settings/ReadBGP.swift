@@ -49,7 +49,7 @@ extension Reader {
 
   /// Comes after all sections are read. `field` is `vips`.
   func checkBGP(_ field: Field?, _ configuration: inout Configuration, hasSection: Bool) {
-    let announced = configuration.vips.indices.filter { configuration.vips[$0].bgp != nil }
+    let announced = configuration.vips.indices.filter { configuration.vips[$0].announcement == .bgp }
     if hasSection, announced.isEmpty { remarks.append("the `bgp` section has no effect (give a VIP `reach: bgp`)") }
     guard let field, case .mapping(let pairs) = field.value.content, let cluster = configuration.cluster else { return }
     for index in announced {

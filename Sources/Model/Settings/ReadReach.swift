@@ -52,7 +52,7 @@ extension Reader {
 
   /// Comes after all sections are read. `field` is `vips`.
   func checkReach(_ field: Field, _ configuration: Configuration, hasCloud: Bool) {
-    let vips = configuration.vips.filter { $0.reach != nil }
+    let vips = configuration.vips.with(.cloud)
     guard case .mapping(let pairs) = field.value.content, let cluster = configuration.cluster else { return }
     for (index, vip) in vips.enumerated() {
       let objection: Objection? =
@@ -78,7 +78,7 @@ extension Reader {
       let position = pairs.first { $0.key == vip.name }?.value.position ?? field.position
       add(position, "vips.\(vip.name).reach: \(objection.message)", objection.remedy)
     }
-    for vip in configuration.vips where hasCloud && vips.isEmpty && vip.usesARP {
+    for vip in configuration.vips where hasCloud && vips.isEmpty && vip.announcement == .arp {
       remarks.append(
         "VIP \(vip.name) has no `reach`, so the `cloud` section does not move it (add `reach: public_ip`, for instance)"
       )
@@ -93,7 +93,7 @@ extension Reader {
   }
 
   private static func failsBackUnserved(_ vip: VIPConfiguration, _ file: Configuration) -> Bool {
-    !vip.isServedByStandbys && (file.services.first { $0.vip == vip.name }?.failback ?? vip.failback) != .never
+    vip.servers != .standbys && (file.services.first { $0.vip == vip.name }?.failback ?? vip.failback) != .never
   }
 
   private static func owner(of port: UInt16, _ earlier: ArraySlice<VIPConfiguration>, _ file: Configuration) -> String?
@@ -128,7 +128,7 @@ extension Reader {
       return ("a machine on \(provider) can have only one such address", "keep one public_ip VIP, with one address")
     }
     let cause = "\(provider) translates this address to the machine's own"
-    if vip.lease != nil {
+    if vip.servers == .leaseHolder {
       let other = provider == .aws ? "use private_ip or route_tables" : "put a listener in front of the service's pool"
       return ("\(cause), so Afloat cannot fence it for a quorum or a service", other)
     }

@@ -40,6 +40,17 @@ extension Reader {
     return requirements
   }
 
+  /// Further requirements add to the default, unless the list has `balancer: no`. The place at the end keeps the others' bits.
+  func requireBalancer(_ vips: Field?, _ configuration: inout Configuration) {
+    for (index, vip) in configuration.vips.enumerated() where !vip.requires.isEmpty && !vip.needsBalancer {
+      guard configuration.listeners.contains(where: { $0.receives(at: vip) }),
+        let field: Field = vips?[vip.name]?["requires"],
+        list(field, item: "balancer")?.contains(where: { $0["balancer"] != nil }) == false
+      else { continue }
+      configuration.vips[index].requires.append(Requirement(.balancer))
+    }
+  }
+
   private func requirement(_ item: Field, _ references: References) -> Requirement? {
     if let text = item.text {
       if text == "balancer" { return Requirement(.balancer) }
@@ -91,9 +102,7 @@ extension Reader {
     case "process": return processName(value).map { .process($0) }
     case "file": return absolutePath(value, example: Self.example(kind)).map { .file($0) }
     default:
-      if value.isEmpty || flag(value) == true { return .balancer }
-      if value.text != nil { add(value.position, "\(value.path): a requirement cannot be turned off", "remove it") }
-      return nil
+      return value.isEmpty || flag(value) == true ? .balancer : nil
     }
   }
 

@@ -245,7 +245,7 @@ extension Reader {
         "a VIP takes up to \(Quantities.text(takeover)) to move, so a failure of its holder may move DNS names to another site "
           + "(raise dns.dead_after to at least \(Quantities.text(takeover * 2)))")
     }
-    if let vip, vip.lease == nil, dns.whenSplit == .majority, cluster.members.count > 1 {
+    if let vip, vip.servers != .leaseHolder, dns.whenSplit == .majority, cluster.members.count > 1 {
       remarks.append(
         "dns.when_split is majority, but a partition can give VIP \(vip.name) two holders, and this site would then vote twice "
           + "(add `quorum: majority` to the VIP)")

@@ -15,9 +15,9 @@ extension Reader {
       var vip = written
       let addresses = vip.addresses.map(\.address)
       let direct = configuration.directListeners.filter { $0.bind.contains { addresses.contains($0.endpoint.address) } }
-      guard vip.servesAll || !direct.isEmpty, let field = top["vips"]?[vip.name] else { continue }
+      guard vip.servers == .all || !direct.isEmpty, let field = top["vips"]?[vip.name] else { continue }
       func refuse(_ cause: String, _ remedy: String) {
-        let subject = written.servesAll ? "`serve: all`" : "direct listener \"\(direct[0].name)\""
+        let subject = written.servers == .all ? "`serve: all`" : "direct listener \"\(direct[0].name)\""
         add((field["serve"] ?? field).keyPosition, "\(field.path): \(subject) \(cause)", remedy)
       }
       var steering = vip.steering ?? VIPSteering()
@@ -46,7 +46,7 @@ extension Reader {
   }
 
   private func exclusion(of vip: VIPConfiguration, _ file: Configuration) -> (cause: String, remedy: String)? {
-    let undo = vip.servesAll ? "remove `serve`" : "use mode: tcp"
+    let undo = vip.servers == .all ? "remove `serve`" : "use mode: tcp"
     if let service = file.services.first(where: { $0.vip == vip.name }) {
       return (
         "cannot use the VIP of service \"\(service.name)\", which only the leader may serve",
@@ -70,7 +70,7 @@ extension Reader {
         "cannot be combined with cluster.adopt", "finish the adoption from keepalived first, then remove cluster.adopt"
       )
     }
-    if vip.isOnEveryVoter, let count = file.cluster?.members.count, count > VIPSteering.maximumMemberCount {
+    if vip.servers.areSteered, let count = file.cluster?.members.count, count > VIPSteering.maximumMemberCount {
       return (
         "passes packets between at most \(VIPSteering.maximumMemberCount) members, but the cluster has \(count)",
         "let the other machines join as servers of the zone, or \(undo)"

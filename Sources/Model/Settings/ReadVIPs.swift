@@ -46,7 +46,7 @@ extension Reader {
       // `checkBGP` fills in the file's daemon.
       if fields["reach"]?.text == "bgp" { vip.bgp = .bird }
       // A shorter prefix could make the VIP the source address of a standby's own traffic.
-      if !vip.usesARP {
+      if vip.announcement != .arp {
         vip.addresses = addresses.compactMap { AddressPrefix(address: $0.address, length: $0.address.bitCount) }
       }
       return vip

@@ -4,6 +4,7 @@ import API
 import APIModel
 import AgentKit
 import Control
+import Fitness
 import Primitives
 import Settings
 import Testing
@@ -73,14 +74,28 @@ import Testing
 
   @Test func `the preflight of a move refuses a target that is dead or may not hold the VIP`() throws {
     var sources = try healthy()
-    func obstacle() -> String? {
-      MoveAdvice.obstacle(toMoving: sources.view.elector!.vips[0], to: n2, sources.view, isDrained: false)
+    let (vip, members) = (sources.configuration.vips[0], try #require(sources.configuration.cluster).members)
+    func obstacle(to target: NodeName, drained: [NodeName] = []) -> String? {
+      sources.view.placement(of: vip, at: n1, among: members, drained: drained).obstacle(toMoveTo: target, requires: [])
     }
-    #expect(obstacle() == nil)
+    #expect(obstacle(to: n2) == nil)
+    #expect(obstacle(to: n2, drained: [n2]) == "that node is drained (run afloat undrain first)")
+    #expect(obstacle(to: NodeName("w")!)?.contains("it is no voter") == true)
     sources.view.elector!.vips[0].eligible = [n1]
-    #expect(obstacle()?.contains("not eligible") == true)
+    #expect(obstacle(to: n2)?.contains("not eligible") == true)
     sources.view.elector!.members[1] = member(n2, .dead)
-    #expect(obstacle() == "that node is not alive")
+    #expect(obstacle(to: n2) == "that node is unreachable")
+  }
+
+  @Test func `the status has the successors in the order of their priorities, and each exclusion`() throws {
+    var sources = try healthy()
+    sources.view.elector!.vips[0].priorities = [1, 2, 3]
+    #expect(sources.status.vips[0].placement == APIPlacement(successors: ["n3", "n2"]))
+    sources.view.elector!.members[2] = member(n3, .dead)
+    #expect(
+      sources.status.vips[0].placement
+        == APIPlacement(
+          successors: ["n2"], excluded: [.init(node: "n3", reason: "unreachable", cause: "it is unreachable")]))
   }
 
   @Test func `a dead member degrades, and the verdict says what may still fail`() throws {

@@ -67,7 +67,7 @@ private final class PlayedNode: NodeControls {
   func setIntentsDigest(_ digest: UInt64) {}
   func setVoters(_ standing: VoterStanding) {}
   func setService(_ wish: ServiceWish) {}
-  func setDraining(_ draining: Bool) { state.withLock { $0.draining.append(draining) } }
+  func setDraining(_ draining: Bool, for reason: DrainReason) { state.withLock { $0.draining.append(draining) } }
   func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
     guard request.vip == "web" else {
       throw Refusal(.conflict, "\(node) does not hold \(request.vip)", override: "none")

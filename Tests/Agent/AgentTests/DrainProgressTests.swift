@@ -135,8 +135,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
   @Test func `says when nobody else can take a VIP`() {
     let stuck = progress {
       $0.reports[n1]!.report.vipsHeld = ["web"]
-      $0.members[1].alive = false
-      $0.members[2].mayHold = false
+      $0.vipsWithoutRelief = ["web"]
     }
     #expect(stuck.blockers(of: n1).first?.detail == "no other node can take it")
   }

@@ -23,16 +23,22 @@ import Testing
           name: "db", leader: "n1", term: 1, leaseMilliseconds: 120, state: "leading", acknowledgements: 1,
           members: names.map { APIServiceMember(name: $0, role: "follower", counts: $0 != "n3", fit: true) })
       ])
+    status.vips[0].placement = APIPlacement(successors: ["n3", "n2"])
+    status.services[0].placement = APIPlacement(successors: ["n2"])
     change(&status)
     var rules = APIRules(voters: voters, vips: [], services: [], pools: [])
     rules.vips["web"] = .init("web", voters: voters, prefer: voters.reversed(), failback: .never)
     return Explainer(status, rules: rules, events: [], now: APITime(unixNanoseconds: 0))
   }
 
-  @Test("the successor is the best eligible node") func successor() throws {
+  @Test("the successor is the first of the published placement") func successor() throws {
     #expect(try explainer().vip("web").why.contains("n3 ranks higher, but failback is set to never"))
-    #expect(
-      try explainer { $0.vips[0].eligible = ["n1", "n2"] }.vip("web").changes[0] == "if n1 fails, n2 takes VIP web")
+    #expect(try explainer().vip("web").changes[0] == "if n1 fails, n3 takes VIP web")
+    let unfit = APIPlacement(
+      successors: ["n2"], excluded: [.init(node: "n2", reason: "requirements", cause: "it fails")])
+    let answer = try explainer { $0.vips[0].placement = unfit }.vip("web")
+    #expect(answer.changes[0] == "if n1 fails, n2 takes VIP web as the last resort")
+    #expect(answer.why.contains("n2 is not eligible: it fails"))
   }
 
   @Test("no successor is promised without a spare vote") func lastVote() throws {

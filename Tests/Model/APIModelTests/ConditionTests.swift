@@ -6,11 +6,11 @@ import Testing
 
 @Suite struct Conditions {
   @Test func `come worst first and by topic, and a warning comes once`() {
-    let warning = Condition(.warning, .clockSkew, .node("n2"), "w")
+    let warning = Condition(.clockSkew, .node("n2"), "w")
     let all = [
-      warning, Condition(.degraded, .memberDead, .node("n3"), "m"),
-      Condition(.degraded, .serverDown, .server("s", of: "p"), "s"),
-      warning, Condition(.critical, .nameOutage, .name("www"), "n"),
+      warning, Condition(.memberDead, .node("n3"), "m"),
+      Condition(.serverDown, .server("s", of: "p"), "s"),
+      warning, Condition(.nameOutage, .name("www"), "n"),
     ]
     #expect(all.ranked.map(\.message) == ["n", "s", "m", "w"])
     #expect([all.verdict, Array(all.prefix(2)).verdict, [warning].verdict] == [.critical, .degraded, .ok])
@@ -18,7 +18,7 @@ import Testing
 
   @Test func `of many DNS names fold into one for each kind and site`() {
     let all = ["a", "b", "b"].flatMap {
-      [Condition(.critical, .nameOutage, .name($0), "n"), Condition(.degraded, .siteUnhealthy, .site($0), "s")]
+      [Condition(.nameOutage, .name($0), "n"), Condition(.siteUnhealthy, .site($0), "s")]
     }
     #expect(all.foldingNames.map(\.subject) == [.name("a"), .site("a"), .site("b")])
   }

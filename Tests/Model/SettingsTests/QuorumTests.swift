@@ -35,8 +35,8 @@ private func file(
   }
 
   @Test func aVIPWithoutQuorumHasNoLease() throws {
-    #expect(try parse(file("quorum: none")).vips[0].lease == nil)
-    #expect(try parse(file("announce: 60s")).vips[0].lease == nil)
+    #expect(try parse(file("quorum: none")).vips[0].servers != .leaseHolder)
+    #expect(try parse(file("announce: 60s")).vips[0].servers != .leaseHolder)
   }
 
   @Test func twoVotersAreRefusedWithTheAdviceToAddAWitness() {

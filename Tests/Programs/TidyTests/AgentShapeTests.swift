@@ -11,18 +11,24 @@ import Testing
   @Test(arguments: [
     (
       "Cluster/Cluster.swift", "package struct State",
-      "plan comingPools poolsRevision reports clockSkews drainClock networkFaults suspicions otherAddresses versionGap filesGap "
-        + "unroutableVIPs brokenTunnels awaitedServers directFlows directFigures"
+      "plan comingPools poolsRevision reports clockSkews drainClock networkFaults suspicions otherAddresses"
+    ),
+    (
+      "Status/APISources.swift", "package struct APISources",
+      "node configuration view now conditions drains switches electorsRunElsewhere disputes network formerVoters "
+        + "addressDifferences clocksAhead shown"
     ),
     (
       "Node/ChildControls.swift", "package protocol ChildControls",
-      "setTLS setLackingCertificates setBareListeners setNameServer setNames pulse namesWaitSince setReachProblems endKeepAlive "
+      "setTLS setNameServer setNames pulse namesWaitSince endKeepAlive "
         + "directMap setRouting acceptTunnel showAdoption watchRequirements"
     ),
   ])
   func `gives no further feature a field in its core`(_ path: String, _ head: String, _ known: String) throws {
     let file = try #require(agentFiles.first { $0.path == "Sources/Agent/AgentKit/\(path)" })
-    let body = file.lines.drop { !$0.contains(head) }.prefix { $0.drop { $0 == " " } != "}" }
+    let body = file.lines.drop { !$0.contains(head) }.prefix {
+      $0.drop { $0 == " " } != "}" && !$0.contains("package init")
+    }
     let names = body.filter { !$0.contains("//") }.compactMap { $0.firstMatch(of: /(?:var|let|func) (\w+)/)?.1 }
     #expect(Set(names) == Set(known.split(separator: " ")), "report facts, or offer a capability")
   }

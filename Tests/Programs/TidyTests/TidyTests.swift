@@ -70,12 +70,12 @@ import Testing
     ],
     "APIModel": ["Primitives", "Control"],
     "AgentKit": [
-      "APIModel", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Quorum", "Settings", "TLS",
+      "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings", "TLS",
     ],
-    "API": agentKit.union(["Cryptography", "TLS"]),
+    "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
     "Agent": agentKit.union(["API", "Cryptography", "Fitness", "Gate", "Intents", "Quorum", "Wire"]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
-    "ZoneFeature": agentKit.union(["Zone", "Intents", "Cryptography", "TLS"]),
+    "ZoneFeature": agentKit.union(["Zone", "Fitness", "Intents", "Cryptography", "TLS"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
     "CertificatesFeature": agentKit.union([
       "Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient", "Fitness",
@@ -87,7 +87,7 @@ import Testing
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours", "TLS"]),
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "BGPFeature": agentKit.union(["BGP"]),
-    "AdoptionFeature": agentKit.union(["Wire"]),
+    "AdoptionFeature": agentKit.union(["Fitness", "Wire"]),
     "Doctor": ["BGP", "APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",

@@ -21,7 +21,6 @@ package struct APIEnvironment: RunningAgent {
   let services: (any ServiceControl)?
   let registry: (any ServerRegistry)?
   let activity = ActivityCollector()
-  private let cluster: Cluster?
   private let board: ConfigurationBoard
   private let started: APITime
   private let stateDirectory: String
@@ -33,7 +32,6 @@ package struct APIEnvironment: RunningAgent {
     else { preconditionFailure("every agent has a reloader and overrides") }
     (node, controls, events) = (context.plan.node, context.controls, context.events)
     (board, stateDirectory) = (context.board, context.stateDirectory)
-    cluster = context.cluster
     self.started = started
     self.parts = parts
     self.plans = plans
@@ -67,7 +65,9 @@ package struct APIEnvironment: RunningAgent {
     return status
   }
 
-  func figures() async throws -> BalancerFigures { try await controls.figures().adding(cluster?.state.directFigures) }
+  func figures() async throws -> BalancerFigures {
+    try await controls.figures().adding(parts.first(offering: (any FlowCounting).self)?.counts)
+  }
 
   func status() async -> APIStatus { status(of: await sources()) }
 }

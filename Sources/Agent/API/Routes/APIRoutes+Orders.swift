@@ -7,13 +7,16 @@ internal import Primitives
 internal import Settings
 
 extension APIRoutes {
-  /// Words about an order that takes the last server of a pool which still gets new clients.
-  static func cost(of order: APIServerRequest, _ sources: APISources) -> String? {
-    guard order.state == .drain || order.state == .maint || order.weight == 0,
-      let pool = sources.pools.first(where: { $0.name == order.pool }),
-      !pool.servers.contains(where: { $0.name != order.server && $0.takesNewClients && !$0.isOutlier })
-    else { return nil }
-    return "no other server of pool \(pool.name) takes new clients"
+  /// Returns warnings.
+  static func admit(_ order: APIServerRequest, _ agent: APIEnvironment) async throws -> [String] {
+    try checkServer(order, agent.configuration)
+    guard order.state == .drain || order.state == .maint || order.weight == 0 else { return [] }
+    let others: [APIServer] = await agent.sources().pools.filter { $0.name == order.pool }.flatMap(\.servers)
+    let isLast: Bool = !others.contains { $0.name != order.server && $0.takesNewClients && !$0.isOutlier }
+    return try await agent.admit(isForced: order.force) {
+      $0.takeOut { $0.name == order.pool && $1.name == order.server }
+    }
+      + (isLast ? ["no other server of pool \(order.pool) takes new clients"] : [])
   }
 
   static func preflight(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> Preflight {

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -22,9 +23,12 @@ extension APIRoutes {
     // A service's VIP follows the leader, whose move would disconnect its clients.
     for vip in configuration.vips where !configuration.services.contains(where: { $0.vip == vip.name }) {
       func status() -> VIPStatus? { environment.controls.view.elector?.vips.first { $0.name == vip.name } }
-      func rank(_ name: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: name, prefer: vip.prefer) }
-      guard status()?.eligible.allSatisfy({ rank($0) <= rank(node.name) }) ?? true else { continue }
-      while status()?.eligible.contains(node.name) != true, Clock.monotonic < deadline {
+      func placement() -> Placement {
+        environment.controls.view.placement(of: vip, at: environment.node, among: configuration.cluster?.members ?? [])
+      }
+      let (own, all): (UInt16, [Contender]) = (placement()[node.name]?.priority ?? 0, placement().contenders)
+      guard all.allSatisfy({ $0.reason != nil || $0.priority <= own }) else { continue }
+      while placement()[node.name]?.reason != nil, Clock.monotonic < deadline {
         try await Task.sleep(for: .milliseconds(50))
       }
       guard status()?.holder != node.name else { continue }

@@ -8,19 +8,21 @@ internal import Settings
 extension APIRoutes {
   static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> APISwitchAnswer {
     let (change, shares) = try await plan(request, environment)
+    let warnings: [String] = try await environment.admit(isForced: request.force) { $0.send(request.route, by: change) }
     var answer = try await environment.overrides.switchRoute(request.route, to: change, by: request.by)
     answer.pool = shares.max { $0.weight < $1.weight }?.pool ?? ""
     answer.shares = shares.count > 1 ? shares.shown : nil
-    answer.warning = shortages(shares, await environment.sources()).first
+    answer.warning = (warnings + shortages(shares, await environment.sources())).first
     return answer
   }
 
   static func preflight(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> Preflight {
-    let (_, shares) = try await plan(request, environment)
+    let (change, shares) = try await plan(request, environment)
     let whole = shares.first.map { "goes to pool \($0.pool)" } ?? "returns to its configured pool"
     return Preflight(
       steps: ["on every node, route \(request.route) " + (shares.count > 1 ? "goes to \(shares.shown.words)" : whole)],
-      warnings: shortages(shares, await environment.sources()))
+      warnings: try await environment.admit(isForced: request.force) { $0.send(request.route, by: change) }
+        + shortages(shares, await environment.sources()))
   }
 
   /// No change means that the route goes as configured.

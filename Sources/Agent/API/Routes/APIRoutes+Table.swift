@@ -64,13 +64,12 @@ extension APIRoutes {
       Endpoints.drain, status: { $0.recorded ? .accepted : .ok },
       { request, _ in try await agent.drains.drain(request, from: agent.node) }, preflight: nil)
     table.post(Endpoints.server) { request, _ in
-      try checkServer(request, agent.configuration)
+      let warnings: [String] = try await admit(request, agent)
       var answer = try await agent.overrides.setServer(request)
-      answer.warning = cost(of: request, await agent.sources())
+      answer.warning = warnings.first
       return answer
     } preflight: {
-      try checkServer($0, agent.configuration)
-      return Preflight($0, await agent.sources())
+      Preflight($0, warnings: try await admit($0, agent))
     }
   }
 

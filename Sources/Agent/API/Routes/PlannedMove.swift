@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -37,9 +38,8 @@ struct PlannedMove {
       ].compactMap(\.self)
       mover = .service(service, services)
     } else {
-      let (vip, holder): (VIPStatus, NodeName) = try await Self.awaitMovable(request.vip, to: target, agent)
-      risks = await agent.sources().tunnelRisks(ofMoving: vip, to: target)
-      risks += await agent.parts.risks(of: .move(vip, to: target))
+      let (vip, holder): (VIPConfiguration, NodeName) = try await Self.awaitMovable(request.vip, to: target, agent)
+      risks = await agent.parts.risks(of: .move(vip, to: target))
       steps = ["\(holder) hands VIP \(vip.name) to \(target), which announces it"]
       if risks.allSatisfy({ $0.kind == .successorFaulty }) {
         steps.append("open connections stay where they are until they close")
@@ -89,59 +89,25 @@ struct PlannedMove {
   }
 
   private static func awaitMovable(_ name: String, to target: NodeName, _ agent: APIEnvironment) async throws -> (
-    VIPStatus, NodeName
+    VIPConfiguration, NodeName
   ) {
     let deadline: Instant = Clock.monotonic + viewLag
     while true {
       let view: NodeView = agent.controls.view
-      guard let elector: ElectorStatus = view.elector else {
+      let file: Configuration = agent.configuration
+      guard view.elector != nil, let vip: VIPConfiguration = file.vips.first(where: { $0.name == name }) else {
         throw Refusal(.unavailable, "the elector of this node is not running, so the holder of \(name) is not known")
       }
-      guard let vip: VIPStatus = elector.vips.first(where: { $0.name == name }), let holder: NodeName = vip.holder
-      else {
+      let drained: [NodeName] = await agent.drains.drains().compactMap { NodeName($0.node) }
+      let placement: Placement = view.placement(
+        of: vip, at: agent.node, among: file.cluster?.members ?? [], drained: drained)
+      guard let holder: NodeName = placement.holder else {
         throw Refusal(.conflict, "\(name) has no holder, so there is nothing to move; see afloat status")
       }
       if holder == target { throw Refusal(.conflict, "\(target) already holds \(name)") }
-      // The elector learns of a drain only with that member's next heartbeat.
-      let isDrained: Bool = await agent.drains.drains().contains { $0.node == target.text }
-      guard let why: String = MoveAdvice.obstacle(toMoving: vip, to: target, view, isDrained: isDrained) else {
-        return (vip, holder)
-      }
-      guard Clock.monotonic < deadline else {
-        throw Refusal(
-          .conflict, MoveAdvice.words(name, to: target, why: why, elector, agent.configuration.cluster?.members ?? []))
-      }
+      guard let why: String = placement.obstacle(toMoveTo: target, requires: vip.requires) else { return (vip, holder) }
+      guard Clock.monotonic < deadline else { throw Refusal(.conflict, "\(name) cannot be moved to \(target): \(why)") }
       try await Task.sleep(for: .milliseconds(50))
     }
-  }
-}
-
-extension APISources {
-  /// Only one end of a broken link has the condition. A shared VIP may leave a holder that is to blame.
-  fileprivate func tunnelRisks(ofMoving vip: VIPStatus, to target: NodeName) -> [Risk] {
-    guard let file: VIPConfiguration = configuration.vips.first(where: { $0.name == vip.name }), file.usesOffers else {
-      return []
-    }
-    func failure(at ends: NodeName?...) -> Condition? {
-      ends.compactMap { $0.flatMap { conditions.first(.steeringFailing, of: .node($0.text)) } }.first
-    }
-    let cutOff: NodeName? = brokenTunnels[vip.name]?[target]
-    if file.isOnEveryVoter, let broken: Condition = failure(at: target, cutOff == vip.holder ? nil : cutOff) {
-      return [
-        Risk(
-          .sharedTunnelBroken, "moving \(vip.name) would reset the other members' connections: \(broken.message)",
-          remedy: broken.remedy ?? "fix that first")
-      ]
-    }
-    if !file.isOnEveryVoter, cutOff != nil, let broken: Condition = failure(at: target, cutOff) {
-      return [
-        Risk(
-          .tunnelBroken, "moving \(vip.name) would reset its connections: \(broken.message)",
-          remedy: "fix that, choose another node")
-      ]
-    }
-    return failure(at: target, vip.holder).map {
-      [Risk(.connectionsReset, "open connections may be reset: \($0.message)")]
-    } ?? []
   }
 }

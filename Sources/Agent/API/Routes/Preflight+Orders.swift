@@ -7,7 +7,7 @@ internal import Primitives
 internal import Settings
 
 extension Preflight {
-  package init(_ order: APIServerRequest, _ sources: APISources) {
+  package init(_ order: APIServerRequest, warnings: [String]) {
     var effects: [String] = []
     switch order.state {
     case .drain: effects.append("gets no new clients and keeps its current ones")
@@ -18,7 +18,7 @@ extension Preflight {
     if let weight = order.weight { effects.append(weight < 0 ? "gets its configured weight" : "gets weight \(weight)") }
     self.init(
       steps: effects.map { "on every node, server \(order.pool)/\(order.server) \($0)" },
-      warnings: [APIRoutes.cost(of: order, sources)].compactMap { $0 })
+      warnings: warnings)
   }
 
   package init(_ order: APIUndrainRequest, _ sources: APISources) {

@@ -4,6 +4,7 @@
 package import APIModel
 package import AgentKit
 internal import Control
+internal import Fitness
 internal import Primitives
 internal import Settings
 
@@ -21,7 +22,7 @@ extension APISources {
       configuration: (isSelf ? configuration.digest : status?.configurationDigest).map(Self.hexadecimal),
       worstStallMilliseconds: isSelf ? view.elector.map { Self.milliseconds($0.worstStall) } : nil,
       detectionMilliseconds: status?.detectionTime.map(Self.milliseconds),
-      version: isSelf ? version : status?.softwareVersion, links: links(of: member.name),
+      version: isSelf ? self.shown.version : status?.softwareVersion, links: links(of: member.name),
       paths: (status?.paths ?? []).map { path in
         APIPath(
           interface: path.interface, heard: path.isHeard,
@@ -70,7 +71,7 @@ extension APISources {
           $0.sinceUnixNanoseconds == 0 ? nil : APITime(unixNanoseconds: $0.sinceUnixNanoseconds)
         },
         cause: status?.cause ?? electorDown ?? "the elector has not reported yet",
-        quorum: vip.lease == nil ? "none" : "majority",
+        quorum: vip.servers != .leaseHolder ? "none" : "majority",
         fence: view.gate?.fence(of: vip.name).rawValue ?? "none",
         ineligible: status == nil ? electorDown : status?.ineligible,
         eligible: status?.eligible.map(\.text) ?? [], claimedBy: status?.claimedBy ?? network.claims[vip.name],
@@ -78,13 +79,22 @@ extension APISources {
         holders: disputes.first { $0.vip == vip.name }?.holders.map(\.text) ?? status?.holder.map { [$0.text] } ?? [],
         keptForClients: view.keptVIPs.contains(vip.name))
       shown.follows = configuration.services.first { $0.vip == vip.name }?.name
-      shown.reach = reach[vip.name]
+      (shown.reach, shown.shares) = (self[vip: vip.name]?.reach, self[vip: vip.name]?.shares)
       shown.checks = status.flatMap(checks)
-      if vip.servesAll { (shown.serve, shown.shares) = ("all", shares[vip.name]) }
-      if vip.isServedByStandbys { shown.fence = "none" }
+      shown.placement =
+        self.shown.services.first { $0.vip == vip.name }?.placement ?? status.map { placement(of: vip, $0) }
+      if vip.servers == .all { shown.serve = "all" }
+      if vip.servers == .standbys { shown.fence = "none" }
       view.adoption?.amend(&shown)
       return shown
     }
+  }
+
+  private func placement(of vip: VIPConfiguration, _ status: VIPStatus) -> APIPlacement {
+    view.placement(
+      of: vip, at: node, among: configuration.cluster?.members ?? [], drained: drains.compactMap { NodeName($0.node) }
+    )
+    .shown(requires: vip.requires) { $0.name == node && $0.reason != .drained ? status.ineligible : nil }
   }
 
   private func checks(of vip: VIPStatus) -> [APIMemberChecks]? {
@@ -126,7 +136,7 @@ extension APISources {
       shown.label = pool.labelled?.label
       // The link is the check of a way to another site.
       if let site = configuration.dns?.detours.first(where: { $0.via == pool.name })?.site,
-        let absence = dns?.sites.first(where: { $0.name == site })?.absence
+        let absence = self.shown.dns?.sites.first(where: { $0.name == site })?.absence
       {
         (shown.servers[0].state, shown.servers[0].lastCheck) = (.down, absence)
       }
@@ -170,19 +180,12 @@ extension APISources {
 
   package var status: APIStatus {
     let conditions = Verdict.conditions(self)
-    var status = APIStatus(
-      verdict: conditions.verdict, reasons: conditions.filter { $0.severity != .warning }.map(\.text),
-      cluster: configuration.cluster?.name, node: node.text, version: version, started: started, members: members,
-      vips: vips, services: services, pools: pools, listeners: listeners, drains: drains, processes: view.processes,
-      warnings: conditions.filter { $0.severity == .warning }.map(\.text))
-    status.conditions = conditions
-    status.certificates = certificateSummaries
-    status.zone = zone
-    status.membership = membership
-    status.rolling = rolling
-    status.alerts = alerts
-    status.dns = dns
-    status.bgpSessions = bgpSessions
+    var status: APIStatus = shown
+    (status.verdict, status.conditions) = (conditions.verdict, conditions)
+    status.reasons = conditions.filter { $0.severity != .warning }.map(\.text)
+    status.warnings = conditions.filter { $0.severity == .warning }.map(\.text)
+    (status.members, status.vips, status.pools, status.listeners) = (members, vips, pools, listeners)
+    (status.drains, status.processes) = (drains, view.processes)
     return status
   }
 

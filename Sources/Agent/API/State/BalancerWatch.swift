@@ -52,7 +52,7 @@ package final class BalancerWatch: AgentPart {
       guard !vips.isEmpty else { continue }
       sources.conditions.append(
         Condition(
-          .critical, .nodeCannotServe, .node(node.text),
+          as: .critical, .nodeCannotServe, .node(node.text),
           "\(node) holds VIP \(vips.shortList), but its balancer is not running",
           remedy: "run afloat status on that node for the cause"))
     }

@@ -83,11 +83,11 @@ extension MetricsText {
     let status = sources.status
     one(
       "build_info", .gauge, "Version and node name as labels; always 1.",
-      [("version", sources.version), ("node", sources.node.text)],
+      [("version", sources.shown.version), ("node", sources.node.text)],
       "1")
     one(
       "start_time_seconds", .gauge, "When the agent was started.", [],
-      "\(Double(sources.started.unixNanoseconds / 1_000_000) / 1_000)")
+      "\(Double((sources.shown.started ?? sources.now).unixNanoseconds / 1_000_000) / 1_000)")
     family("verdict", .gauge, "1 for the current verdict of `afloat status`, 0 for the other verdicts.")
     for verdict in [APIVerdict.ok, .degraded, .noQuorum, .critical] {
       sample("verdict", [("verdict", verdict.rawValue)], status.verdict == verdict ? "1" : "0")

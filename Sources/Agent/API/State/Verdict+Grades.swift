@@ -34,13 +34,13 @@ extension Verdict {
     for (member, found) in failing.sorted(by: { $0.key < $1.key }) {
       guard let fault = found.checks.pathFault else { continue }
       add(
-        stuck.contains(member) ? .critical : .degraded, .pathFailing, .node(member.text),
+        as: stuck.contains(member) ? .critical : .degraded, .pathFailing, .node(member.text),
         "\(member) \(fault.predicate), and may fail clients of VIP \(found.vips.shortList)",
         remedy: fault.remedy + (stuck.contains(member) ? ", or undrain another member" : ""))
     }
     for (member, vips) in remembering.sorted(by: { $0.key < $1.key }) {
       add(
-        .warning, .faultRemembered, .node(member.text),
+        .faultRemembered, .node(member.text),
         "\(member) ranks last for VIP \(vips.shortList), which it recently lost to a fault",
         remedy: "afloat events on that node shows the cause, and a move to it ends this")
     }

@@ -12,7 +12,7 @@ extension Verdict {
     guard let elector = sources.view.elector, needsMajority else { return }
     guard let voters = elector.voters else {
       return add(
-        .degraded, .votersNotAgreed, .voters,
+        .votersNotAgreed, .voters,
         "the voters have not agreed yet on the voter set: start all of them together, with the same cluster.members "
           + "and an Afloat version that supports quorum")
     }
@@ -20,7 +20,7 @@ extension Verdict {
       let names = voters.silent.map(\.text)
       let needed = voters.missing == 1 ? "one more vote is needed" : "\(voters.missing) more votes are needed"
       add(
-        .critical, .noMajority, .voters,
+        .noMajority, .voters,
         "no majority of the voters for \(Elapsed.words(APISources.milliseconds(span))): "
           + (names.isEmpty ? needed : "\(needed), and \(names.joined(separator: ", ")) cannot be reached"), nodes: names
       )
@@ -28,14 +28,14 @@ extension Verdict {
     if !sources.formerVoters.isEmpty {
       let names = sources.formerVoters.map(\.text)
       add(
-        .degraded, .formerVoterCounts, .voters,
+        .formerVoterCounts, .voters,
         "removed, but still counted for quorum: \(names.joined(separator: ", ")) (start and reload all remaining members)",
         nodes: names)
     }
     if !voters.uncounted.isEmpty {
       let names = voters.uncounted.map(\.text)
       add(
-        .degraded, .voteNotCounted, .voters,
+        .voteNotCounted, .voters,
         "the vote of \(names.joined(separator: ", ")) does not count yet: the other voters must accept its new state directory",
         nodes: names)
     }
@@ -43,7 +43,7 @@ extension Verdict {
 
   /// Some VIPs and all services do.
   private var needsMajority: Bool {
-    !sources.configuration.services.isEmpty || sources.configuration.vips.contains { $0.lease != nil }
+    !sources.configuration.services.isEmpty || sources.configuration.vips.contains { $0.servers == .leaseHolder }
   }
 
   /// How many voters may fail before there is no majority; nil where nothing needs one.
@@ -57,7 +57,7 @@ extension Verdict {
     let (members, faults) = (sources.members, sources.memberFaults)
     let missing =
       faults.map {
-        Condition(.degraded, .memberRefused, .node($0.subject.text), $0.text, nodes: $0.members.map(\.text))
+        Condition(.memberRefused, .node($0.subject.text), $0.text, nodes: $0.members.map(\.text))
       }
       + members.filter { member in !faults.contains { $0.members.contains { $0.text == member.name } } }.compactMap(
         absence)
@@ -70,14 +70,14 @@ extension Verdict {
       if let (pool, spare) = sources.thinnestPool, spare < tolerated {
         (tolerated, cause) = (spare, " (limited by pool \(pool))")
       }
-      add(.degraded, .failureMargin, .cluster, "tolerates \(tolerated) failure\(tolerated == 1 ? "" : "s")\(cause)")
+      add(.failureMargin, .cluster, "tolerates \(tolerated) failure\(tolerated == 1 ? "" : "s")\(cause)")
     }
-    for one in missing { add(one.severity, one.code, one.subject, one.message, nodes: one.nodes) }
+    for one in missing { add(one.code, one.subject, one.message, nodes: one.nodes) }
   }
 
   private func absence(of member: APIMember) -> Condition? {
     func condition(_ code: Condition.Code, _ state: String) -> Condition {
-      Condition(.degraded, code, .node(member.name), "\(member.name) \(state)")
+      Condition(code, .node(member.name), "\(member.name) \(state)")
     }
     switch member.state {
     case .dead:
@@ -108,7 +108,7 @@ extension Verdict {
         let since = group.compactMap { path($0)?.lastHeardMilliseconds }.min().map(Elapsed.words) ?? "never reached"
         let left = group.map { member in member.paths.count { $0.heard == true } }.min() ?? 0
         add(
-          .degraded, .heartbeatPathLost, .node(isAll ? sources.node.text : group[0].name),
+          .heartbeatPathLost, .node(isAll ? sources.node.text : group[0].name),
           "\(who) unreachable on \(interface) (\(since)): heartbeats continue on "
             + "\(left == 1 ? "one interface" : "\(left) interfaces")"
         )
@@ -118,18 +118,18 @@ extension Verdict {
 
   mutating func judgeNetwork() {
     for link in sources.network.links {
-      add(.degraded, .linkBroken, .cluster, link.message, nodes: link.nodes.map(\.text))
+      add(.linkBroken, .cluster, link.message, nodes: link.nodes.map(\.text))
     }
     for node in sources.network.fallbacks where node != sources.node {
       add(
-        .degraded, .configurationFallback, .node(node.text),
+        .configurationFallback, .node(node.text),
         "\(node) has refused its configuration file, and runs on the last accepted one",
         remedy: "run afloat status on that node for the cause")
     }
     for (member, words) in sources.network.closedPorts.sorted(by: { $0.key < $1.key }) {
       let holds = sources.vips.contains { $0.holder == member.text && $0.follows == nil }
       add(
-        holds ? .critical : .degraded, .nodeCannotServe, .node(member.text),
+        as: holds ? .critical : .degraded, .nodeCannotServe, .node(member.text),
         holds ? "\(words); \(member) holds a VIP" : words)
     }
   }

@@ -12,7 +12,7 @@ extension Verdict {
     let used = sources.poolsInUse
     for pool in sources.pools where used.contains(pool.name) {
       if let shortage = Self.shortage(of: pool, sources) {
-        add(shortage.severity, shortage.code, shortage.subject, shortage.message)
+        add(shortage.code, shortage.subject, shortage.message)
       } else {
         // Clients meet the holder's view of the servers, not this node's.
         for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
@@ -20,7 +20,7 @@ extension Verdict {
             !sources.network.deadPools.contains { $0.name == standIn && $0.holder == holder }
           }
           add(
-            isCovered ? .degraded : .critical, .poolUnreachable, .pool(pool.name),
+            as: isCovered ? .degraded : .critical, .poolUnreachable, .pool(pool.name),
             "\(holder) holds a VIP but reaches no server of pool \(pool.name)",
             remedy: "run afloat pools on that node, and drain it if its network is at fault", nodes: [holder.text])
         }
@@ -30,14 +30,14 @@ extension Verdict {
       let down = pool.servers.filter { $0.state == .down }
       if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
         add(
-          .degraded, .serversDown, .pool(pool.name),
+          .serversDown, .pool(pool.name),
           "\(down.count) of \(pool.servers.count) servers of pool \(pool.name) are down: \(down.map(\.name).shortList)")
         continue
       }
       for server in down {
         let why = server.lastCheck.isEmpty ? "" : " (\(server.lastCheck))"
         add(
-          .degraded, .serverDown, .server(server.name, of: pool.name),
+          .serverDown, .server(server.name, of: pool.name),
           "server \(pool.name)/\(server.name) is down\(why)")
       }
     }
@@ -48,7 +48,7 @@ extension Verdict {
     let failing = pool.servers.compactMap { server in causes["\(pool.name)/\(server.name)"].map { (server.name, $0) } }
     for (name, cause) in failing.prefix(APIZoneSummary.maximumNamedCount) {
       add(
-        .degraded, .serverFailing, .server(name, of: pool.name),
+        .serverFailing, .server(name, of: pool.name),
         "server \(pool.name)/\(name) fails requests (\(cause)), but stays in use because its pool has too few other servers"
       )
     }
@@ -58,12 +58,12 @@ extension Verdict {
     let findings = (sources.view.balancer?.errorFindings ?? []).filter { $0.pool == pool.name }
     for finding in findings.prefix(APIZoneSummary.maximumNamedCount) {
       switch finding.subject {
-      case .server(let name): add(.degraded, .serverOutlier, .server(name, of: pool.name), finding.message)
+      case .server(let name): add(.serverOutlier, .server(name, of: pool.name), finding.message)
       case .side:
         add(
-          .degraded, .sideOutlier, .pool(pool.name), finding.message,
+          .sideOutlier, .pool(pool.name), finding.message,
           remedy: "fix the release, or take it out with afloat switch")
-      case .pool: add(.degraded, .poolErrors, .pool(pool.name), finding.message, remedy: "see the application's log")
+      case .pool: add(.poolErrors, .pool(pool.name), finding.message, remedy: "see the application's log")
       }
     }
   }
@@ -71,7 +71,7 @@ extension Verdict {
   /// Why none of a pool's servers takes new clients; nil while one does.
   static func shortage(of pool: APIPool, _ sources: APISources) -> Condition? {
     func condition(_ code: Condition.Code, _ message: String) -> Condition {
-      Condition(code == .poolOutage ? .critical : .degraded, code, .pool(pool.name), message)
+      Condition(code, .pool(pool.name), message)
     }
     if pool.servers.contains(where: \.takesNewClients) { return nil }
     if sources.view.balancer?.pools.first(where: { $0.name == pool.name })?.isBeingLookedUp == true {
@@ -89,7 +89,7 @@ extension Verdict {
       {
         "has no usable replica: each one is drained, not streaming or lagging too far"
       } else if let service = sources.configuration.pools.first(where: { $0.name == pool.name })?.ofService?.service,
-        sources.services.contains(where: { $0.name == service && $0.vip == nil && $0.leader == nil })
+        sources.shown.services.contains(where: { $0.name == service && $0.vip == nil && $0.leader == nil })
       {
         "has no server, because this node reaches no leader of service \(service)"
       } else if !pool.servers.isEmpty, pool.servers.allSatisfy({ $0.state == .drain || $0.state == .maint }) {
@@ -115,6 +115,6 @@ extension Verdict {
   /// The site that gets the clients of a pool instead of its servers.
   private static func site(standingInFor pool: String, _ sources: APISources) -> String? {
     let names = (sources.configuration.dns?.names ?? []).filter { $0.pools.contains(pool) }.map(\.name)
-    return sources.dns?.names.filter { names.contains($0.name) }.compactMap(\.forwardedTo).first
+    return sources.shown.dns?.names.filter { names.contains($0.name) }.compactMap(\.forwardedTo).first
   }
 }

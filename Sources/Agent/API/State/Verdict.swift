@@ -27,37 +27,38 @@ struct Verdict {
   }
 
   mutating func add(
-    _ severity: Condition.Severity, _ code: Condition.Code, _ subject: Condition.Subject, _ message: String,
+    as severity: Condition.Severity? = nil, _ code: Condition.Code, _ subject: Condition.Subject, _ message: String,
     remedy: String? = nil, nodes: [String] = []
   ) {
-    found.append(Condition(severity, code, subject, message, remedy: remedy, nodes: nodes))
+    found.append(Condition(as: severity, code, subject, message, remedy: remedy, nodes: nodes))
   }
 
   private mutating func judgeVIPs() {
     for dispute in sources.disputes {
-      add(.critical, .splitBrain, .vip(dispute.vip), dispute.words, nodes: dispute.holders.map(\.text))
+      add(.splitBrain, .vip(dispute.vip), dispute.words, nodes: dispute.holders.map(\.text))
     }
     for difference in sources.addressDifferences {
       let nodes = difference.groups.flatMap(\.members).map(\.text)
-      add(.degraded, .vipAddressesDiffer, .vip(difference.vip), difference.words, nodes: nodes)
+      add(.vipAddressesDiffer, .vip(difference.vip), difference.words, nodes: nodes)
     }
     // While keepalived has the VIPs, they have no holder in the election, and that is no fault.
     guard let elector = sources.view.elector, sources.view.adoption?.phase ?? .adopted == .adopted else { return }
     let vips = sources.vips
     for vip in vips where vip.holder == nil {
       // Without a leader of its service there is no holder, and that is said of the service.
-      if let service = vip.follows, !sources.services.contains(where: { $0.name == service && $0.leader != nil }) {
+      if let service = vip.follows, !sources.shown.services.contains(where: { $0.name == service && $0.leader != nil })
+      {
         continue
       }
       if elector.vips.contains(where: { $0.name == vip.name && $0.isHeldByDeafMember }) {
         add(
-          .critical, .vipHolderUnreachable, .vip(vip.name),
+          .vipHolderUnreachable, .vip(vip.name),
           "VIP \(vip.name) is held by a member that receives no heartbeats from \(sources.node)",
           nodes: [sources.node.text])
         continue
       }
       let why = vip.ineligible.map { ", and this node is not eligible: \($0)" } ?? ""
-      add(.critical, .vipUnheld, .vip(vip.name), "VIP \(vip.name) has no holder\(why)")
+      add(.vipUnheld, .vip(vip.name), "VIP \(vip.name) has no holder\(why)")
     }
     let voters = sources.members.filter { $0.role == "voter" }
     for vip in vips { if let holder = vip.holder { judge(vip, heldBy: holder, voters) } }
@@ -68,7 +69,7 @@ struct Verdict {
     let allAreHere = voters.allSatisfy { $0.state == .alive || $0.state == .suspect }
     if let witness = vip.holderToldBy {
       add(
-        .degraded, .vipHolderIndirect, subject,
+        .vipHolderIndirect, subject,
         "\(holder) holds VIP \(vip.name) according to \(witness), but is unreachable from this node",
         nodes: [holder, witness])
     } else if vip.follows != nil {
@@ -77,22 +78,22 @@ struct Verdict {
       // Kept because nobody else may have it (or until it is handed over).
       if let why = vip.ineligible {
         add(
-          .degraded, .vipHolderIneligible, subject, "VIP \(vip.name) stays on this node, which is not eligible: \(why)",
+          .vipHolderIneligible, subject, "VIP \(vip.name) stays on this node, which is not eligible: \(why)",
           nodes: [holder])
       }
     } else if allAreHere, !vip.eligible.contains(holder) {
       add(
-        .degraded, .vipHolderIneligible, subject, "VIP \(vip.name) stays on \(holder), which is not eligible",
+        .vipHolderIneligible, subject, "VIP \(vip.name) stays on \(holder), which is not eligible",
         remedy: "run afloat vips on that node for the cause", nodes: [holder])
     }
     if let other = vip.claimedBy, vip.holders.count < 2 {
       add(
-        .degraded, .vipDuplicateAddress, subject, "VIP \(vip.name) is claimed by \(other) too",
+        .vipDuplicateAddress, subject, "VIP \(vip.name) is claimed by \(other) too",
         remedy: "remove the duplicate address from that machine; if it or \(holder) is a removed member, stop its agent"
       )
     }
     if vip.follows == nil, voters.count > 1, allAreHere, !vip.eligible.contains(where: { $0 != holder }) {
-      add(.degraded, .vipNoStandby, subject, "no other node is eligible for VIP \(vip.name)")
+      add(.vipNoStandby, subject, "no other node is eligible for VIP \(vip.name)")
     }
   }
 
@@ -101,18 +102,18 @@ struct Verdict {
     let alone = sources.configuration.cluster?.members.count ?? 0 <= 1
     if !alone, sources.electorDown != nil, !sources.electorsRunElsewhere {
       add(
-        .critical, .noElector, .cluster,
+        .noElector, .cluster,
         "no elector is running on this node or any reachable member, so no node can hold the VIPs"
       )
     }
     for case (let name, let reason?) in [("elector", sources.electorDown), ("balancer", sources.balancerDown)] {
-      add(alone ? .critical : .degraded, .processDown, .process(name), reason)
+      add(as: alone ? .critical : .degraded, .processDown, .process(name), reason)
     }
     for process in sources.view.processes where process.state == "starting" && process.restarts == 0 {
-      add(.degraded, .processStarting, .process(process.name), "the \(process.name) is starting")
+      add(.processStarting, .process(process.name), "the \(process.name) is starting")
     }
     for fault in sources.view.elector?.hostFaults ?? [] {
-      add(.degraded, .hostProblem, .node(sources.node.text), fault)
+      add(.hostProblem, .node(sources.node.text), fault)
     }
   }
 
@@ -135,16 +136,16 @@ struct Verdict {
     for (code, subject, messages) in groups {
       for message in messages where seen.insert(message).inserted {
         if let listener = configuration.voidAccessRules[message] {
-          add(.degraded, .accessRuleVoid, listener, message)
+          add(.accessRuleVoid, listener, message)
         } else {
-          add(.warning, code, configuration.warningSubjects[message] ?? subject, message)
+          add(code, configuration.warningSubjects[message] ?? subject, message)
         }
       }
     }
     for member in view.elector?.members ?? [] where member.name != sources.node {
       if let digest = member.configurationDigest, digest != configuration.digest {
         add(
-          .warning, .configurationDiffers, .node(member.name.text), "\(member.name) runs a different configuration file"
+          .configurationDiffers, .node(member.name.text), "\(member.name) runs a different configuration file"
         )
       }
     }

@@ -34,7 +34,7 @@ function vipRow(page, vip) {
   }
   const tone = vip.holders.length !== 1 || vip.claimed_by ? "bad" : vip.holder_told_by || vip.reach?.confirmed === false ? "warn" : "good";
   const gain = page.feed.events.find((event) => event.kind === "vip_gained" && event.subject === vip.name);
-  const spare = vip.eligible.filter((node) => node !== vip.holder);
+  const spare = vip.placement?.successors ?? [];
   const why = [
     // Only the holder knows the cause of its gain.
     gain?.node === vip.holder && !vip.holder_told_by ? `took over: ${gain.cause}` : vip.cause,
@@ -42,7 +42,7 @@ function vipRow(page, vip) {
     vip.reach && (vip.reach.confirmed ? note(vip.reach.summary) : h("div.fault", vip.reach.summary)),
     vip.shares && note(`shares: ${vip.shares.map(shareText).join(", ")}`),
     note(vip.follows ? `follows service ${vip.follows}` : `${shortList(spare) || "no other node"} can take over`),
-    !vip.follows && vip.ineligible && note(`${page.feed.status.node} is not eligible: ${vip.ineligible}`),
+    ...(vip.follows ? [] : vip.placement?.excluded ?? []).map(({ node, cause }) => note(`${node} is not eligible: ${cause}`)),
   ];
   const holder = [mark(tone, vip.holders.join(" and ") || "nobody"), note(age(page, vip.since))];
   const move = !vip.follows && moveButton(page, vip.name, vip.holder);

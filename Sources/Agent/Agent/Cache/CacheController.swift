@@ -99,7 +99,7 @@ final class CacheController: AgentPart {
     for pool in status.pools {
       sources.conditions.append(
         Condition(
-          .degraded, .poolOnCopies, .pool(pool),
+          .poolOnCopies, .pool(pool),
           "requests to pool \(pool) fail, and its clients get the last good copies of their pages"))
     }
     for (url, reason) in status.cold.sorted(by: { $0.key < $1.key }) {

@@ -59,14 +59,16 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     var judge: RiskJudge = RiskJudge(.drain, isForced: isForced, subject: "cannot drain \(node)")
     judge.isOnServer = view.isServer(origin)
     if let registry = view.registry, registry.isServer(node) {
-      return try judge.judge(registry.risks(ofDrain: node, from: origin))
+      var forecast: Forecast = Forecast(view)
+      forecast.drain(node)
+      return try judge.judge(registry.risks(ofDrain: node, from: origin) + forecast.risks)
     }
     var risks: [Risk] = await parts.risks(of: .departure(node))
     var admission = DrainAdmission(
       members: members, drains: intents.drains, maximumDraining: plan.maximumDraining,
       losses: view.losses(of: node, for: origin))
     admission.brokenLinks = Set(cluster.state.networkFaults.links.map { Set($0.nodes) })
-    if !plan.services.isEmpty || plan.cluster.vips.contains(where: { $0.lease != nil }) {
+    if !plan.services.isEmpty || plan.cluster.vips.contains(where: { $0.servers == .leaseHolder }) {
       admission.voters = plan.cluster.members.filter { $0.role != .observer }.map(\.name)
     }
     risks = admission.risks(of: node) + risks

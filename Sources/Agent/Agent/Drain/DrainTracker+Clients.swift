@@ -11,7 +11,7 @@ extension DrainTracker {
 
   var keptVIPs: Set<String> {
     let view = controls.view
-    let probed = plan.cluster.vips.filter(\.keepsClientsOnStandbys).map(\.name)
+    let probed = plan.cluster.vips.filter(\.outlastsHolding).map(\.name)
     let released = (view.elector?.vips ?? []).filter { $0.role != .holder }.map(\.name)
     return view.keptVIPs.union(probed.filter(released.contains))
   }
@@ -58,7 +58,7 @@ extension DrainTracker {
     let standbyAge = Clock.monotonic - startedAt
     return plan.cluster.vips.filter { vips.contains($0.name) }.reduce(into: [:]) { scopes, vip in
       let age: TimeSpan? = held.first { $0.name == vip.name }?.changedAt.map { Clock.monotonic - $0 }
-      for prefix in vip.addresses { scopes[prefix.address] = .init(age: vip.isOnEveryVoter ? standbyAge : age) }
+      for prefix in vip.addresses { scopes[prefix.address] = .init(age: vip.servers.areSteered ? standbyAge : age) }
     }
   }
 }

@@ -24,6 +24,7 @@ actor DrainTracker: AgentPart, ClusterReading {
 
   nonisolated let view: DrainView
   private let services: (any ServiceControl)?
+  private let flows: (any FlowCounting)?
   private let boot: DrainBoot
   private var ordersMadeOf: OrderInputs?
   private var switchesSent: [RouteSwitch]?
@@ -48,10 +49,11 @@ actor DrainTracker: AgentPart, ClusterReading {
   nonisolated var cluster: Cluster { view.cluster }
 
   /// Acts on the stored overrides at once, so that the children start with them.
-  init(_ view: DrainView, services: (any ServiceControl)?, directory: String) {
+  init(_ view: DrainView, features: [any AgentPart], directory: String) {
     let (controls, plan) = (view.controls, view.plan)
     self.view = view
-    self.services = services
+    services = features.first(offering: (any ServiceControl).self)
+    flows = features.first(offering: (any FlowCounting).self)
     requests = RequestWait(view.cluster)
     boot = DrainBoot(directory: directory)
     Self.endDrainUntilReboot(plan.node, view.cluster.overrides, controls, boot)
@@ -59,7 +61,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     let drains = intents.drains.merging(view.registry?.drains ?? [:]) { $1 }
     drainsSeen = drains
     view.cluster.update { $0.drainClock.follow(drains, now: Clock.monotonic, unixNow: Clock.unixNanoseconds) }
-    controls.setDraining(intents.drain(of: plan.node) != nil)
+    controls.setDraining(intents.drain(of: plan.node) != nil, for: .order)
     controls.setIntentsDigest(intents.digest)
     controls.setOrders(Self.orders(plan.balancer?.pools ?? [], intents, drains, view.registry, forced: []))
     controls.setSwitches(DrainOrders.switches(intents))
@@ -157,7 +159,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     guard drains != drainsSeen else { return }
     let before = exchange(&drainsSeen, with: drains)
     if drains[plan.node] != nil, before[plan.node] == nil, !isStopping { requests.begin() }
-    controls.setDraining(drains[plan.node] != nil)
+    controls.setDraining(drains[plan.node] != nil, for: .order)
     if let drain = drains[plan.node] { Self.note(drain, boot, controls) }
     for (node, drain) in drains.sorted(by: { $0.key < $1.key }) where before[node] == nil {
       controls.record(
@@ -186,7 +188,7 @@ actor DrainTracker: AgentPart, ClusterReading {
   private func servers(in status: BalancerStatus, at seenAt: Instant, of drains: [NodeName: DrainIntent]) -> [NodeReport
     .Server]
   {
-    let (clock, flows) = (Clock.monotonic, cluster.state.directFlows)
+    let (clock, flows) = (Clock.monotonic, flows?.counts.flows ?? [:])
     var before = uses
     uses = [:]
     var servers: [NodeReport.Server] = []

@@ -5,6 +5,7 @@
 package import APIModel
 package import AgentKit
 internal import Control
+internal import Fitness
 internal import Intents
 internal import Kernel
 package import Primitives
@@ -43,6 +44,7 @@ extension DrainController {
   private enum Vote: Sendable { case granted(Intents), busy }
 
   private static let patience = TimeSpan.seconds(8)
+  private static let viewPolls: Int = 30
   private static let answerTime = Duration.seconds(1)
 
   package func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
@@ -50,6 +52,11 @@ extension DrainController {
     if request.force != true, let node = NodeName(request.node ?? origin.text) {
       let held = (controls.view.elector?.vips ?? []).filter { $0.holder == node }.map(\.name)
       if !held.isEmpty {
+        // This node's view lags behind a member that has just been undrained or started.
+        for _ in 0..<Self.viewPolls
+        where electedVIPs.map(placement).contains(where: { $0.holder == node && $0.relief == nil }) {
+          try await Task.sleep(for: .milliseconds(50))
+        }
         _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(
           await parts.risks(of: .rerouting(held, to: nil)))
       }

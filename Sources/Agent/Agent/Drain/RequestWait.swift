@@ -3,6 +3,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Kernel
 internal import Primitives
 
@@ -44,12 +45,9 @@ struct RequestWait: ClusterReading {
 
   /// Without a successor the VIP stays anyway. A service's VIP follows its leader.
   private var vips: [VIPConfiguration] {
-    let plan: ClusterPlan = plan
-    let held: [String] = (controls.view.elector?.vips ?? []).filter {
-      $0.role == .holder && (isWaiting || $0.eligible.contains { $0 != plan.node })
-    }.map(\.name)
-    return plan.cluster.vips.filter { vip in
-      vip.losesConnections && held.contains(vip.name) && !plan.services.contains { $0.vip == vip.name }
+    electedVIPs.with(.resets).filter { vip in
+      let placement: Placement = placement(of: vip)
+      return placement.holder == plan.node && (isWaiting || placement.relief != nil)
     }
   }
 

@@ -97,8 +97,8 @@ struct Drill: ClusterReading, Sendable {
 
   /// `afloat move` only warns of these.
   private func knownFault(of member: NodeName) async -> String? {
-    guard service == nil, let status else { return nil }
-    return await agent.parts.risks(of: .move(status, to: member)).first { $0.kind == .successorFaulty }?.cause
+    guard service == nil, let vip else { return nil }
+    return await agent.parts.risks(of: .move(vip, to: member)).first { $0.kind == .successorFaulty }?.cause
   }
 
   /// Returns the refusal.
@@ -158,7 +158,8 @@ struct Drill: ClusterReading, Sendable {
         }
       }
       let elapsed: TimeSpan = Clock.monotonic - began
-      if let doubt, losses >= Self.lossLimit || elapsed >= watch + (vip?.reach == nil ? Self.startTime : Self.cloudTime)
+      if let doubt,
+        losses >= Self.lossLimit || elapsed >= watch + (vip?.announcement != .cloud ? Self.startTime : Self.cloudTime)
       {
         return failure(doubt)
       }
@@ -174,7 +175,9 @@ struct Drill: ClusterReading, Sendable {
   }
 
   private func unconfirmedReach() async -> String? {
-    guard let vip, !vip.usesARP, let reach: APIReach = await agent.sources().reach[vip.name] else { return nil }
+    guard let vip, vip.announcement != .arp, let reach: APIReach = await agent.sources().shown.reach[vip.name] else {
+      return nil
+    }
     return reach.confirmed ? nil : reach.summary
   }
 

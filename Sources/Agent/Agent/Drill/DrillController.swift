@@ -37,11 +37,9 @@ actor DrillController: AgentPart, ClusterReading {
 
   private nonisolated var plans: [APIDrillPlan] {
     let plan: ClusterPlan = cluster.plan
-    let vips: [APIDrillPlan] = plan.cluster.vips.filter { vip in
-      !plan.services.contains { $0.vip == vip.name || $0.name == vip.name }
-    }.map {
+    let vips: [APIDrillPlan] = electedVIPs.filter { vip in !plan.services.contains { $0.name == vip.name } }.map {
       APIDrillPlan(
-        name: $0.name, vip: nil, hooks: $0.hooks, cost: HandoverRisks(cluster: cluster).connectionLoss(of: $0))
+        name: $0.name, vip: nil, hooks: $0.hooks, cost: connectionLoss(of: $0))
     }
     return vips
       + plan.services.map { service in

@@ -44,7 +44,8 @@ struct DrillProbe: ClusterReading {
   }
 
   func run(at name: String) async -> Result {
-    guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }), vip.reach == nil else {
+    guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }), vip.announcement != .cloud
+    else {
       return Result()
     }
     let binds: [Endpoint] = (bindsOfVIPs ?? []) + freshReports.values.flatMap { $0.network?.servedPorts ?? [] }

@@ -63,7 +63,8 @@ package final class GateWarden: Sendable {
       let hasAddresses = fault == nil && attached["lo"] != nil
       let guardsUplinks = uplinks.allSatisfy { attached[$0] != nil }
       let bare = parts.vips.filter {
-        !hasAddresses || attached[$0.interface] == nil || $0.isFencedRoute && !guardsUplinks
+        !hasAddresses || attached[$0.interface] == nil
+          || ($0.announcement, $0.servers) == (.bgp, .leaseHolder) && !guardsUplinks
       }
       let names = Set(services + parts.vips.map(\.name)).subtracting(bare.map(\.name))
       return slots.filter { names.contains($0.key) }
@@ -232,7 +233,8 @@ package final class GateWarden: Sendable {
     for vip in state.parts.vips {
       // One unguarded uplink must not open the others.
       // A standby must not respond to ARP between getting an address and confirming its slot.
-      let early = vip.isFencedRoute ? state.slots : vip.isOnEveryVoter ? offered : [:]
+      let early =
+        (vip.announcement, vip.servers) == (.bgp, .leaseHolder) ? state.slots : vip.servers.areSteered ? offered : [:]
       guard let slot = fenced[vip.name] ?? early[vip.name] else { continue }
       for prefix in vip.addresses { wanted[prefix.address] = slot }
     }
@@ -260,7 +262,7 @@ package final class GateWarden: Sendable {
   /// Takes it off interfaces that this or an earlier agent guarded under another configuration.
   private func sweep(_ state: inout State) {
     // A killed agent's gate must stay on the routed uplinks, which are not known yet.
-    if state.routing == nil, state.parts.vips.contains(where: { $0.bgp != nil }) { return }
+    if state.routing == nil, state.parts.vips.contains(where: { $0.announcement == .bgp }) { return }
     let links = (try? NetlinkConnection().links()) ?? []
     let wanted = Self.interfaces(state).union(state.parts.uplinks(among: links, routed: state.routing?.uplinks ?? []))
     for link in links where !wanted.contains(link.name) {

@@ -34,21 +34,21 @@ struct GuardedParts {
   /// In the middle of a reload, a VIP has a quorum only if both of its versions have one.
   func hasQuorum(_ name: String) -> Bool {
     let versions = vips.filter { $0.name == name }
-    return !versions.isEmpty && versions.allSatisfy { $0.lease != nil }
+    return !versions.isEmpty && versions.allSatisfy { $0.servers == .leaseHolder }
   }
 
   func quorumVIPs(slots: [String: Int], left: Set<String>) -> [StaleTranslations.VIP] {
-    vips.filter { isVoter && $0.lease != nil && hasQuorum($0.name) }.map {
+    vips.filter { isVoter && $0.servers == .leaseHolder && hasQuorum($0.name) }.map {
       StaleTranslations.VIP(
         addresses: $0.addresses.map(\.address), slot: slots[$0.name], hasLeft: left.contains($0.name))
     }
   }
 
-  var needsFurtherInterfaces: Bool { isVoter && vips.contains { $0.lease != nil } }
+  var needsFurtherInterfaces: Bool { isVoter && vips.contains { $0.servers == .leaseHolder } }
 
   /// The whole gate on every interface would cut a standby's guests off from the holder.
   func uplinks(among links: [NetworkLink], routed: Set<String>) -> Set<String> {
-    guard vips.contains(where: { $0.bgp != nil || $0.isOnEveryVoter }) else { return [] }
+    guard vips.contains(where: { $0.announcement == .bgp || $0.servers.areSteered }) else { return [] }
     return Set(
       links.filter { $0.isUplink || heartbeatInterfaces.contains($0.name) || routed.contains($0.name) }.map(\.name))
   }
@@ -56,7 +56,7 @@ struct GuardedParts {
   func update(_ programs: inout SteeringPrograms, of gate: borrowing KernelGate, sources: Set<IPAddress>) -> Bool {
     let steered = isVoter ? vips.compactMap(\.steering) : []
     return programs.update(
-      gate, peers: isVoter && vips.contains(where: \.usesOffers) ? members.union(sources) : nil,
+      gate, peers: isVoter && vips.contains(where: { $0.handover == .offers }) ? members.union(sources) : nil,
       shared: steered.flatMap(\.shared),
       hasDirect: steered.contains(where: \.hasDirectListeners))
   }

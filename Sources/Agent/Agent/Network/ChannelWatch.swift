@@ -16,7 +16,7 @@ struct ChannelWatch {
   func conditions(port: UInt16, now: Instant) -> [Condition] {
     since.filter { now - $0.value >= Self.gracePeriod }.keys.sorted().map {
       Condition(
-        .degraded, .channelBroken, .node($0.text),
+        .channelBroken, .node($0.text),
         "\($0) sends heartbeats, but its agent is not connected to this node, so commands cannot reach it",
         remedy:
           "restart its agent if its address has changed; otherwise open TCP port \(port) between the members, and check that its agent responds"

@@ -68,7 +68,7 @@ extension NetworkMonitor {
       guard let holder = status.holder, !view.keptVIPs.contains(status.name),
         !plan.services.contains(where: { $0.vip == status.name })
       else { return }
-      let vip = plan.cluster.vips.first { $0.name == status.name && $0.usesARP && !$0.isOnEveryVoter }
+      let vip = plan.cluster.vips.first { $0.name == status.name && $0.announcement == .arp && !$0.servers.areSteered }
       held[holder, default: []] += vip?.addresses.map(\.address) ?? []
     }
   }

@@ -16,7 +16,7 @@ extension NetworkMonitor {
     let (plan, interface): (ClusterPlan, String?) = (plan, probedInterface)
     guard plan.paths != .off, let binds: [Endpoint] = bindsOfVIPs else { return [] }
     return plan.cluster.vips.filter { vip in
-      !vip.needsBalancer && vip.usesARP && !vip.isOnEveryVoter && vip.interface == interface
+      !vip.needsBalancer && vip.announcement == .arp && !vip.servers.areSteered && vip.interface == interface
         && !plan.services.contains { $0.vip == vip.name }
         && !vip.addresses.contains { prefix in binds.contains { $0.address.receives(at: prefix.address) } }
     }

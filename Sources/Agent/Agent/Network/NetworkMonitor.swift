@@ -10,6 +10,7 @@ internal import Settings
 
 actor NetworkMonitor: AgentPart, ClusterReading {
   nonisolated let cluster: Cluster
+  private let files: [any FileWatching]
   private let isFallback: @Sendable () -> Bool
   private var disputeBook = DisputeBook()
   private(set) var networkBook = NetworkBook()
@@ -30,8 +31,8 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   var nextPortsPoll: Instant = Instant(nanoseconds: .min)
   nonisolated let probing = DispatchQueue(label: "probes")
 
-  init(_ cluster: Cluster, isFallback: @escaping @Sendable () -> Bool) {
-    self.cluster = cluster
+  init(_ cluster: Cluster, files: [any FileWatching], isFallback: @escaping @Sendable () -> Bool) {
+    (self.cluster, self.files) = (cluster, files)
     self.isFallback = isFallback
   }
 
@@ -95,8 +96,9 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       cluster.refillPools()
     }
     if let own = serving(view), let pools = view.balancer?.pools, view.elector != nil {
+      let shared: [String] = plan.cluster.vips.with(.all).map(\.name)
       let isStandby: Bool =
-        !own.holdsVIP || (view.elector?.vips ?? []).allSatisfy { $0.role != .holder || servesAll($0) }
+        !own.holdsVIP || (view.elector?.vips ?? []).allSatisfy { $0.role != .holder || shared.contains($0.name) }
       let others = sights.filter { $0.key != plan.node }.compactMap(\.value.serving)
       let hearsAll = others.count + 1 == plan.cluster.members.count { $0.role == .voter }
       expectedPorts.follow(own, others: others, hearsAll: hearsAll)
@@ -109,18 +111,18 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   }
 
   private func tellFacts(_ view: NodeView, now: Instant) {
-    let (plan, state, interface, own) = (plan, cluster.state, probedInterface, serving(view))
+    let (plan, missing, interface, own) = (plan, files.compactMap(\.missingFiles), probedInterface, serving(view))
     let held: Set<String> = Set((view.elector?.vips ?? []).filter { $0.holder == plan.node }.map(\.name))
     let listenersGap: String? = bindsOfVIPs.flatMap(listenersGap(at:))
     let lasting: String? = networkBook.gaps[plan.node]
     var all: [String: CheckFacts] = [:]
-    for vip in plan.cluster.vips where vip.needsBalancer && !plan.services.contains(where: { $0.vip == vip.name }) {
+    for vip in electedVIPs where vip.needsBalancer {
       var facts: CheckFacts = CheckFacts()
       if vip.interface == interface { portGrader.grade(vip, plan, networkBook, now: now, into: &facts) }
       poolGrader.grade(vip, isHeld: held.contains(vip.name), plan, shared: { sharedPools }, now: now, into: &facts)
       if lasting != nil { facts.faults[.listeners] = listenersGap }
       // A deployment may replace a holder's files for a moment, so that gap has to last first.
-      facts.faults[.files] = state.versionGap ?? (held.contains(vip.name) && lasting == nil ? nil : state.filesGap)
+      facts.faults[.files] = missing.first { !($0.mayPass && held.contains(vip.name) && lasting == nil) }?.cause
       if listenersGap == nil { facts.good.insert(.listeners) }
       if own?.gap == nil { facts.good.insert(.files) }
       all[vip.name] = facts
@@ -144,16 +146,12 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     return !Set(status.eligible).isSubset(of: elector.grades(for: status).map(\.member))
   }
 
-  private func servesAll(_ vip: VIPStatus) -> Bool {
-    plan.cluster.vips.contains { $0.name == vip.name && $0.servesAll }
-  }
-
   /// Servers at a loopback address may run on the holder alone, unless all members serve.
   private var sharedPools: Set<String> {
     let binds = Set(bindsOfVIPs ?? [])
     let used = Set((plan.balancer?.listeners ?? []).filter { !binds.isDisjoint(with: $0.bind) }.flatMap(\.pools))
     let pools = (plan.balancer?.pools ?? []).filter { !$0.servers.contains { $0.endpoint.address.isLoopback } }
-    let ofAll = plan.balancer?.listeners.filter { plan.cluster.vips.filter(\.servesAll).contains(where: $0.receives) }
+    let ofAll = plan.balancer?.listeners.filter { plan.cluster.vips.with(.all).contains(where: $0.receives) }
     return used.union(plan.balancer?.directPools ?? []).intersection(pools.map(\.name)).union(
       ofAll?.flatMap(\.pools) ?? [])
   }
@@ -166,7 +164,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     }
     var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
     state.gap = listenersGap(at: binds) ?? poolGrader.gap(shared: { sharedPools }, now: Clock.monotonic)
-    let partial = cluster.state.versionGap ?? cluster.state.filesGap
+    let partial = files.compactMap(\.missingFiles).first?.cause
     if state.gap == nil, let partial { (state.gap, state.isGapPartial) = (partial, true) }
     return state
   }

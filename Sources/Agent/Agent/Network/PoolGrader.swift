@@ -53,8 +53,8 @@ struct PoolGrader: Sendable {
     if !lacking.isEmpty { lacking = lacking.intersection(Self.pools(at: vip, plan)).intersection(shared()) }
     guard !lacking.isEmpty else { return facts.good.formUnion(.pools) }
     // Failed requests eject servers only on the holder, and would do so on the next holder too.
-    var faulty: Set<String> = down.lasting(now: now).subtracting(vip.servesAll ? [] : proven)
-    if vip.servesAll {
+    var faulty: Set<String> = down.lasting(now: now).subtracting(vip.servers == .all ? [] : proven)
+    if vip.servers == .all {
       // A member that starts or returns would fail its share of the clients during the delay.
       faulty.formUnion(lostWhileAlone.union(isHeld ? [] : down.lasting(.zero, now: now).subtracting(everLive)))
     }

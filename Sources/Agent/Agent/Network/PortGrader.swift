@@ -36,7 +36,7 @@ struct PortGrader: Sendable {
       for bind in listener.bind where vip.addresses.contains(where: { bind.address.receives(at: $0.address) }) {
         ports.insert(bind.port)
         // A move would end the connections of a quorum VIP.
-        if vip.lease != nil, listenersWithClients.contains(listener.name) { used.insert(bind.port) }
+        if vip.servers == .leaseHolder, listenersWithClients.contains(listener.name) { used.insert(bind.port) }
         if now - (accepted[listener.name]?.at ?? now) < Self.quietTime { used.insert(bind.port) }
       }
     }
@@ -55,7 +55,7 @@ struct PortGrader: Sendable {
     let ports: Set<UInt16> = Set(ends.map(\.port))
     var facts: CheckFacts = CheckFacts()
     // No file says which port matters, so a client at any port keeps the VIP here. A move ends a quorum VIP's connections.
-    if plan.paths != .act || vip.lease != nil || hasClients { facts.advisory = .ports }
+    if plan.paths != .act || vip.servers == .leaseHolder || hasClients { facts.advisory = .ports }
     grade(vip, ports: ports, used: [], plan, book, into: &facts)
     if !ports.isSubset(of: own.listening) { facts.good = [] }
     return facts

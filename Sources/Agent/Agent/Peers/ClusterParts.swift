@@ -18,13 +18,15 @@ package struct ClusterParts: Sendable {
     let view = DrainView(cluster, registry: features.first(offering: (any ServerRegistry).self))
     let services = features.first(offering: (any ServiceControl).self)
     let voters = VotersPart(cluster, services: services, directory: directory)
-    let tracker = DrainTracker(view, services: services, directory: directory)
+    let tracker = DrainTracker(view, features: features, directory: directory)
     self.cluster = cluster
-    let handovers = HandoverRisks(cluster: cluster)
+    let handovers = HandoverRisks(view: view, features: features)
     drains = DrainController(view, services: services, tracker: tracker, parts: features + [handovers])
-    monitor = NetworkMonitor(cluster, isFallback: isFallback)
+    monitor = NetworkMonitor(cluster, files: features.compactMap { $0 as? any FileWatching }, isFallback: isFallback)
     let core: [any AgentPart] = [
-      cluster.overrides, voters, monitor, PeerRequests(cluster: cluster, events: events), ConditionRelay(cluster),
+      cluster.overrides, voters, monitor,
+      PeerRequests(cluster: cluster, events: events, flows: features.first(offering: (any FlowCounting).self)),
+      ConditionRelay(cluster),
       handovers,
     ]
     // A report that names a drain promises that every feature has heard of it, so the tracker comes last.

@@ -53,7 +53,7 @@ actor ConditionRelay: AgentPart, ClusterReading {
     let lasting: [Condition] = own.filter { now - since[Key($0), default: now] >= Self.delay }.prefix(Self.maximumCount)
       .map {
         Condition(
-          $0.severity, $0.code, $0.subject,
+          as: $0.severity, $0.code, $0.subject,
           String(decoding: $0.text.utf8.prefix(Self.maximumTextByteCount), as: UTF8.self))
       }
     if exchange(&isRelaying, with: !lasting.isEmpty) || isRelaying { peers.send(Message.conditions(lasting), to: nil) }
@@ -71,7 +71,7 @@ actor ConditionRelay: AgentPart, ClusterReading {
     for (peer, told) in heard.sorted(by: { $0.key < $1.key }) where Clock.monotonic - told.at < Self.lifetime {
       sources.conditions += told.conditions.filter { known.insert(Key($0)).inserted }.prefix(Self.maximumShownCount).map
       {
-        Condition(.degraded, .memberProblem, .node(peer.text), "\(peer) reports: \($0.message)")
+        Condition(.memberProblem, .node(peer.text), "\(peer) reports: \($0.message)")
       }
     }
   }

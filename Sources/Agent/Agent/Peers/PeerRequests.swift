@@ -24,12 +24,12 @@ package final class PeerRequests: AgentPart, OtherMembers, ClusterReading {
 
   package let cluster: Cluster
   private let events: any EventSource
+  private let flows: (any FlowCounting)?
   /// By the number of the command that waits for it.
   private let arriving = Mutex<[UInt64: (peer: NodeName, activity: NodeActivity?)]>([:])
 
-  init(cluster: Cluster, events: any EventSource) {
-    self.cluster = cluster
-    self.events = events
+  init(cluster: Cluster, events: any EventSource, flows: (any FlowCounting)?) {
+    (self.cluster, self.events, self.flows) = (cluster, events, flows)
   }
 
   package func forwardMove(_ request: APIMoveRequest, to holder: NodeName) async throws -> APIMoveAnswer {
@@ -74,7 +74,7 @@ package final class PeerRequests: AgentPart, OtherMembers, ClusterReading {
     case (.tellActivity, let reply)?:
       // Encoding thousands of servers must not hold up the router.
       Task.detached { [self] in
-        let figures = try? await controls.figures().adding(cluster.state.directFigures)
+        let figures = try? await controls.figures().adding(flows?.counts)
         let parts = NodeActivity.read(plan.node.text, figures, events).parts
         guard parts.allSatisfy({ peers.send(Message.activity(id: reply.id, $0), to: peer) }) else { return }
         reply.send(.recorded(digest: 0))

@@ -25,12 +25,12 @@ extension Reloader {
     if let refusal = board.refusal {
       sources.conditions.append(
         board.isFallback
-          ? Condition(.degraded, .configurationFallback, node, refusal)
-          : Condition(.warning, .configurationRefused, node, refusal))
+          ? Condition(.configurationFallback, node, refusal)
+          : Condition(.configurationRefused, node, refusal))
     }
     sources.conditions += LoadedConfiguration.faultsOfSecrets(
       of: sources.configuration, file: options.configurationFile, read: ConfigurationFiles.read
-    ).map { Condition(.degraded, .startWouldFail, node, "the agent would fail at its next start: \($0)") }
+    ).map { Condition(.startWouldFail, node, "the agent would fail at its next start: \($0)") }
     if sources.configuration.cluster?.members.contains(where: { $0.name == sources.node }) == true,
       (try? sources.configuration.nodeName(option: options.node, hostname: Host.name)) != sources.node,
       (try? sources.configuration.nodeName(
@@ -38,13 +38,13 @@ extension Reloader {
     {
       sources.conditions.append(
         Condition(
-          .degraded, .startWouldFail, node,
+          .startWouldFail, node,
           "the host's name is now \(Host.name), so the agent would not start as \(sources.node)",
           remedy: "restore the host's name"))
     }
     sources.conditions += sources.configuration.outdatedPasswords(read: ConfigurationFiles.read)
-      .map { Condition(.degraded, .passwordsOutdated, node, $0) }
+      .map { Condition(.passwordsOutdated, node, $0) }
     sources.conditions += addressLists.differences(from: sources.configuration.addressLists)
-      .map { Condition(.degraded, .addressListOutdated, node, $0) }
+      .map { Condition(.addressListOutdated, node, $0) }
   }
 }

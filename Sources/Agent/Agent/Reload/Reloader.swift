@@ -387,14 +387,15 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   /// By pool with a label. A reload that changes the label lets go at once, as it does of a server that leaves the file.
   private var serversInUse: [LabelledPool: Set<String>] {
     let seen = supervisor.view.balancer?.pools ?? []
+    let direct: DirectFigures? = parts.first(offering: (any FlowCounting).self)?.counts
     return board.configuration.pools.reduce(into: [:]) { all, pool in
       guard let label = pool.labelled?.label else { return }
-      let (status, flows) = (seen.first { $0.name == pool.name }, cluster?.state.directFlows[pool.name] ?? [:])
+      let (status, flows) = (seen.first { $0.name == pool.name }, direct?.flows[pool.name] ?? [:])
       // The status may be older than the server's drain order, so an empty server counts only once it takes no clients.
       let idle = status?.servers.filter { $0.connections == 0 && [.drain, .maint, .down].contains($0.state) }
       let names = Set(pool.servers.map(\.name))
       let used = names.subtracting((idle?.map(\.name) ?? Array(names)).filter { flows[$0] == nil })
-      all[.init(pool: pool.name, label: label)] = used.union(cluster?.state.awaitedServers[pool.name] ?? [])
+      all[.init(pool: pool.name, label: label)] = used.union(direct?.awaitedServers[pool.name] ?? [])
     }
   }
 

@@ -40,6 +40,14 @@ struct FactTable: Sendable {
     return told.updateValue(checks, forKey: vip) == checks ? nil : checks
   }
 
+  func obstacles(of vip: String) -> [APIRequirement] {
+    CheckFacts.Source.allCases.compactMap { source in
+      bySource[source]?[vip]?.obstacle.map {
+        APIRequirement(requirement: source.requirement, met: false, strict: false, cause: $0)
+      }
+    }
+  }
+
   /// A fault shows as an unmet requirement only while it costs this node the VIP.
   func shown(for vip: String) -> [APIRequirement] { beatenVIPs.contains(vip) ? faults(of: vip) : [] }
 

@@ -8,7 +8,7 @@ internal import Primitives
 
 package struct RequirementBook: Sendable {
   private var vips: [VIPConfiguration] = []
-  private var listeners: [ListenerConfiguration] = []
+  private var serviceVIPs: Set<String> = []
   /// Nothing for what has not been looked at.
   private var answers: [Requirement.Kind: RequirementAnswer] = [:]
   /// Requirements on pools whose clients another side of a split can take. Unmet, they move a VIP but never withdraw it.
@@ -17,23 +17,21 @@ package struct RequirementBook: Sendable {
   /// VIPs for which this node was eligible before the configuration changed: what they require anew counts from its first
   /// answer on, so that a reload moves nothing.
   private var trusted: Set<String> = []
-  /// By VIP: names whose ACME certificates other nodes have and this one lacks.
-  package var lackingCertificates: [String: [String]] = [:]
-  /// The listeners whose paths hold no usable certificate.
-  package var bareListeners: Set<String> = []
   var facts: FactTable = FactTable()
-  /// See `ChildControls.setReachProblems`.
-  package var reachProblems: [String: [String: String]] = [:]
+  private var outages: PoolOutages = PoolOutages()
   /// VIPs that pass between keepalived and Afloat on another node.
   package var withheld: Set<String> = []
 
   package init() {}
 
   /// A new configuration: what it does not require any more is forgotten, but for the balancer, who is not asked.
-  package mutating func configure(_ vips: [VIPConfiguration], listeners: [ListenerConfiguration] = []) {
+  package mutating func configure(
+    _ vips: [VIPConfiguration], pools: [PoolConfiguration] = [], serviceVIPs: Set<String> = []
+  ) {
     trusted = Set(self.vips.filter { standing(of: $0).eligible }.map(\.name))
     self.vips = vips
-    self.listeners = listeners
+    self.serviceVIPs = serviceVIPs
+    outages.configure(pools)
     let kinds = Set(vips.flatMap { $0.requires.map(\.kind) })
     answers = answers.filter { kinds.contains($0.key) || $0.key == .balancer }
     let names = Set(vips.map(\.name))
@@ -58,28 +56,32 @@ package struct RequirementBook: Sendable {
     pools: [PoolStatus]?, why: String = "", destinations: (String) -> Set<String> = { [$0] },
     sides: (String) -> [String] = { _ in [] }
   ) -> Bool {
-    var isNews = false
+    var isNews: Bool = exchange(&outages.hasChecks, with: pools != nil) != (pools != nil)
     let wereCovered = covered
     covered = []
     for case .pool(let name, let atLeast) in Set(vips.flatMap { $0.requires.map(\.kind) }) {
-      let answer: RequirementAnswer
+      var answer: RequirementAnswer = RequirementAnswer(met: false, cause: why)
       if let pools {
-        let names = destinations(name)
-        let found = pools.filter { names.contains($0.name) }
-        guard found.count == names.count else { continue }
-        func serves(_ name: String) -> Bool { pools.contains { $0.name == name && $0.servingCount >= atLeast } }
-        if !names.allSatisfy(serves), names.allSatisfy({ serves($0) || sides($0).contains(where: serves) }) {
-          covered.insert(.pool(name, atLeast: atLeast))
-        }
-        answer = RequirementAnswer(
-          met: found.allSatisfy { $0.servingCount >= atLeast },
-          cause: found.map { $0.requirementCause(isSwitch: $0.name != name) }.joined(separator: "; "))
-      } else {
-        answer = RequirementAnswer(met: false, cause: why)
+        guard let found = pools.answer(to: name, atLeast: atLeast, destinations: destinations(name), sides: sides)
+        else { continue }
+        answer = found.answer
+        if found.isCovered { covered.insert(.pool(name, atLeast: atLeast)) }
       }
       if note(.pool(name, atLeast: atLeast), answer) { isNews = true }
     }
     return isNews || covered != wereCovered
+  }
+
+  /// True if the elector has to be told anew.
+  mutating func note(_ status: ElectorStatus, of node: NodeName, now: Instant) -> Bool {
+    let failing: [String: [String]] = vips.reduce(into: [:]) { all, vip in
+      for case .pool(let name, let count) in vip.requires.map(\.kind)
+      where answers[.pool(name, atLeast: count)]?.met == false {
+        all[vip.name, default: []].append(name)
+      }
+    }
+    let hasOwnOutages: Bool = outages.follow(failing, status, node: node, now: now)
+    return facts.noteGrades(in: status, of: node) || hasOwnOutages
   }
 
   /// A new elector knows nothing.
@@ -100,10 +102,16 @@ package struct RequirementBook: Sendable {
   /// The results of checks that the elector has to be told.
   mutating func changedChecks() -> [VIPChecks] {
     vips.compactMap { vip in
-      let unmet: [Checks] = implied(of: vip).map { $0.requirement == "bgp" ? .bgp : .readiness }
+      let unmet: [Checks] = implied(of: vip).map {
+        $0.requirement == CheckFacts.Source.route.requirement ? .bgp : .readiness
+      }
       var results: CheckResults = CheckResults(bad: Checks(unmet), good: .requirements)
       for (index, requirement) in vip.requires.enumerated() where answers[requirement.kind]?.met != true {
         results.bad.formUnion(answers[requirement.kind] == nil ? .readiness : .requirement(index))
+        // Later entries share one bit.
+        if case .pool(let name, _) = requirement.kind, index < 7, outages.mayBeShared(name, at: vip.name) {
+          results.advisory.formUnion(.requirement(index))
+        }
       }
       return facts.change(of: vip.name, requirements: results)
     }
@@ -119,28 +127,18 @@ package struct RequirementBook: Sendable {
     var standing = VIPStanding(
       vip: vip.name, eligible: causes.isEmpty, strict: missing.contains { $0.strict && !covered.contains($0.kind) },
       cause: causes.joined(separator: "; "))
-    if reachProblems["bgp"]?[vip.name] != nil { standing.isUnrouted = true }
+    if implied(of: vip).contains(where: { $0.requirement == CheckFacts.Source.route.requirement }) {
+      standing.isUnrouted = true
+    }
     return standing
   }
 
-  /// A VIP that depends on the balancer depends on its certificates too. These appear only while they are unmet.
+  /// These appear only while they are unmet.
   private func implied(of vip: VIPConfiguration) -> [APIRequirement] {
-    let reach = reachProblems.sorted { $0.key < $1.key }.compactMap { kind, problems in
-      problems[vip.name].map { APIRequirement(requirement: kind, met: false, strict: false, cause: $0) }
-    }
-    return (vip.needsBalancer ? certificates(of: vip) : []) + reach
+    serviceVIPs.contains(vip.name) ? [] : facts.obstacles(of: vip.name)
   }
 
-  private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
-    let bare = listeners.filter { listener in
-      bareListeners.contains(listener.name)
-        && listener.bind.contains { bind in vip.addresses.contains { bind.address.receives(at: $0.address) } }
-    }
-    let names = bare.map { "listener \($0.name)" } + (lackingCertificates[vip.name] ?? [])
-    guard let first = names.first else { return [] }
-    let cause = "this node lacks the certificate of \(first)" + (names.count > 1 ? " and \(names.count - 1) more" : "")
-    return [APIRequirement(requirement: "certificates", met: false, strict: false, cause: cause)]
-  }
+  var obstructedVIPs: Set<String> { Set(vips.map(\.name).filter { !facts.obstacles(of: $0).isEmpty }) }
 
   /// Why it does not serve, or that it does.
   package var balancerCause: String { answers[.balancer]?.cause ?? "not known yet" }

@@ -17,7 +17,7 @@ package final class Supervisor: ChildControls {
   enum Command: Sendable {
     case orders([ServerOrder])
     case switches([RouteSwitch])
-    case draining(Bool)
+    case draining(Bool, DrainReason)
     case intentsDigest(UInt64)
     case voters(VoterStanding)
     case service(ServiceWish)
@@ -37,13 +37,8 @@ package final class Supervisor: ChildControls {
     /// The running balancer gets `changes`; a later one starts with `whole`.
     case tls(changes: [TLSUpdate], whole: [TLSUpdate])
     case requirement(Requirement.Kind, RequirementAnswer)
-    /// By VIP: names whose certificates other nodes have and this one lacks.
-    case lackingCertificates([String: [String]])
-    /// The listeners whose paths hold no usable certificate.
-    case bareListeners(Set<String>)
     case facts([String: CheckFacts], CheckFacts.Source)
     case otherAddresses([NodeName: [IPAddress]])
-    case reachProblems([String: String], String)
     case endKeepAlive([IPAddress])
     case stop
   }
@@ -160,7 +155,7 @@ package final class Supervisor: ChildControls {
   package func changes() -> AsyncStream<Void> { board.changes() }
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
-  package func setDraining(_ draining: Bool) { post(.draining(draining)) }
+  package func setDraining(_ draining: Bool, for reason: DrainReason) { post(.draining(draining, reason)) }
   package func deferDrain(of vips: [VIPConfiguration]) {
     post(.pulse(.deferDrain(vips.map(\.name))))
     endKeepAlive(at: vips.flatMap(\.addresses).map(\.address), for: "drain")
@@ -186,8 +181,6 @@ package final class Supervisor: ChildControls {
   // MARK: ChildControls
 
   package func setTLS(changes: [TLSUpdate], whole: [TLSUpdate]) { post(.tls(changes: changes, whole: whole)) }
-  package func setLackingCertificates(_ names: [String: [String]]) { post(.lackingCertificates(names)) }
-  package func setBareListeners(_ names: Set<String>) { post(.bareListeners(names)) }
   package func setNameServer(_ sockets: (any SharedSockets)?) { post(.nameServer(sockets)) }
   package func setNames(_ orders: [NameOrder]) {
     unconfirmedNames.withLock { $0 = $0 ?? Clock.boot }
@@ -196,7 +189,6 @@ package final class Supervisor: ChildControls {
   package func pulse(_ pulse: SpeakerPulse?) { post(.pulse(.pulse(pulse))) }
   package func pulse(cloudVIPs: [String]) { post(.pulse(.cloudPulse(cloudVIPs))) }
   package var namesWaitSince: Instant? { unconfirmedNames.withLock { $0 } }
-  package func setReachProblems(_ problems: [String: String], of kind: String) { post(.reachProblems(problems, kind)) }
   package func endKeepAlive(at addresses: [IPAddress], for feature: String) {
     withoutKeepAlive.withLock {
       $0[feature] = addresses

@@ -15,7 +15,7 @@ extension SupervisorLoop {
     else { return [] }
     return vips.filter { vip in
       vip.requires.contains { $0.kind == .balancer }
-        && status.vips.contains { $0.name == vip.name && ($0.role == .holder || vip.servesAll) }
+        && status.vips.contains { $0.name == vip.name && ($0.role == .holder || vip.servers == .all) }
     }.flatMap { $0.addresses.map(\.address) }
   }
 

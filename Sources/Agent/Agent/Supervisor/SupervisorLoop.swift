@@ -50,7 +50,8 @@ final class SupervisorLoop {
   var knownPools: [PoolStatus] = []
   /// Of the servers in pools by label.
   var serverEvents = EventSummary<ServerEvent>()
-  var draining = false
+  private var drainReasons: Set<DrainReason> = []
+  var draining: Bool { !drainReasons.isEmpty }
   /// 0 until it is known.
   var intentsDigest: UInt64 = 0
   var otherAddresses: [NodeName: [IPAddress]]?
@@ -168,9 +169,10 @@ final class SupervisorLoop {
       supervisor.board.update { $0.switches = new }
       // VIPs may require the pool that is left, or the one that is gone to.
       if balancer.isReady, let status = supervisor.board.view.balancer { poolsAre(status.pools) }
-    case .draining(let new):
-      guard new != draining else { return }
-      draining = new
+    case .draining(let new, let reason):
+      let before: Bool = draining
+      if new { drainReasons.insert(reason) } else { drainReasons.remove(reason) }
+      guard draining != before else { return }
       // A stop drains the node whatever operators say.
       if phase == .running { tellElector(.draining(new)) }
       if phase == .running, new { partWithKeptConnections() }
@@ -215,11 +217,8 @@ final class SupervisorLoop {
       tellGateSlots()
     case .electorGone(let report): electorEnded(report)
     case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
-    case .lackingCertificates(let names): changeRequirements { $0.lackingCertificates = names }
-    case .bareListeners(let names): changeRequirements { $0.bareListeners = names }
     case .facts(let facts, let source):
       if requirements.facts.take(facts, from: source) { tellStandings(isNews: true) } else { tellChecks() }
-    case .reachProblems(let problems, let kind): changeRequirements { $0.reachProblems[kind] = problems }
     case .endKeepAlive(let addresses): if balancer.isReady { tellBalancer(.endKeepAlive(addresses: addresses)) }
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)
     case .stop: beginStop()

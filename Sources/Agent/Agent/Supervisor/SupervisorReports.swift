@@ -216,7 +216,7 @@ extension SupervisorLoop {
       supervisor.gate?.note(heldElsewhere: Set(others.map(\.name)))
       supervisor.board.update { $0.elector = status }
       moves.note(status, at: plan.node)
-      tellStandings(isNews: requirements.facts.noteGrades(in: status, of: plan.node))
+      tellStandings(isNews: requirements.note(status, of: plan.node, now: Clock.monotonic))
     case .event(let event): handle(event)
     case .links(let links): supervisor.board.update { $0.links = links }
     case .lease(let service, let number): notify(.lease(service: service, number: number))
@@ -237,9 +237,7 @@ extension SupervisorLoop {
       supervisor.board.update { _ = $0.keptVIPs.remove(vip) }
       resume(vip)
     case .moveRefused(let vip, let why):
-      guard let move = moves.take(vip), let target = NodeName(move.request.to) else { return }
-      move.refuse(
-        MoveAdvice.words(vip, to: target, why: why, supervisor.board.view.elector, plan.elector?.members ?? []))
+      if let move = moves.take(vip) { move.refuse("\(vip) cannot be moved to \(move.request.to): \(why)") }
     case .reconfigured(let revision): electorTookOver(revision)
     case .refused(let revision, let why): electorRefused(revision, why)
     case .failed(let why):

@@ -10,7 +10,9 @@ internal import Primitives
 extension SupervisorLoop {
   /// At the start, and when the configuration has changed.
   func configureRequirements() {
-    requirements.configure(plan.judgedVIPs ?? plan.elector?.vips ?? [], listeners: plan.balancer?.listeners ?? [])
+    requirements.configure(
+      plan.judgedVIPs ?? plan.elector?.vips ?? [], pools: plan.balancer?.pools ?? [],
+      serviceVIPs: Set((plan.elector?.services ?? []).compactMap(\.vip)))
     requirements.withheld = plan.withheldVIPs
     // The elector forgets the standings of VIPs that it does not have.
     if plan.judgedVIPs != nil { requirements.forgetTold() }
@@ -32,11 +34,6 @@ extension SupervisorLoop {
 
   func requirementAnswered(_ kind: Requirement.Kind, _ answer: RequirementAnswer) {
     tellStandings(isNews: requirements.note(kind, answer))
-  }
-
-  func changeRequirements(_ change: (inout RequirementBook) -> Void) {
-    change(&requirements)
-    tellStandings(isNews: true)
   }
 
   func tellChecks() {
@@ -71,7 +68,7 @@ extension SupervisorLoop {
     tellChecks()
     let changes = requirements.changes()
     if !changes.isEmpty { tellElector(.standings(changes)) }
-    let shown = requirements.shown
-    supervisor.board.update { $0.requirements = shown }
+    let (shown, obstructed) = (requirements.shown, requirements.obstructedVIPs)
+    supervisor.board.update { ($0.requirements, $0.obstructedVIPs) = (shown, obstructed) }
   }
 }

@@ -13,7 +13,7 @@ extension SupervisorLoop {
   private static let shareOfDeliveryLooks: Int64 = 10
 
   private var keptVIPs: Set<String> {
-    supervisor.board.view.keptVIPs.union((plan.elector?.vips ?? []).filter(\.keepsClientsOnStandbys).map(\.name))
+    supervisor.board.view.keptVIPs.union((plan.elector?.vips ?? []).filter(\.outlastsHolding).map(\.name))
   }
 
   /// When to look again whether the elector may end; nil: now. What is not delivered by the deadline is reset, so that nobody

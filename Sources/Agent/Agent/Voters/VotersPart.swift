@@ -48,7 +48,7 @@ package struct VotersPart: AgentPart {
     if keeper?.isChanging == true, sources.formerVoters.isEmpty {
       sources.conditions.append(
         Condition(
-          .degraded, .voteNotCounted, .voters, "a change of the voters is unfinished",
+          .voteNotCounted, .voters, "a change of the voters is unfinished",
           remedy: "do not stop any member until the change is complete"))
     }
     sources.warn(.stateNotStored, .agent, (keeper?.warnings ?? []) + [fault].compactMap(\.self))

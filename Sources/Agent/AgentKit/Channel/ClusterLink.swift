@@ -146,10 +146,10 @@ package final class ClusterLink: Sendable {
       if shared.peers.count > Self.maximumPeerCount {
         lines.append("this agent can connect to only \(Self.maximumPeerCount) of \(shared.peers.count) members")
       }
-      return lines.map { Condition(.warning, .agentWarning, .agent, $0) }
+      return lines.map { Condition(.agentWarning, .agent, $0) }
         + shared.peers.sorted().filter { !shared.connected.contains($0) }.map { peer in
           Condition(
-            .warning, .agentUnreachable, .node(peer.text),
+            .agentUnreachable, .node(peer.text),
             "agent of \(peer) is not connected: \(shared.faults[peer] ?? "no contact yet")")
         }
     }

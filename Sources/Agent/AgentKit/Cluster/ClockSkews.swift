@@ -48,7 +48,7 @@ package struct ClockSkews: Sendable {
     func condition(_ subject: NodeName, _ ahead: TimeSpan, _ rest: String) -> Condition {
       let span: String = Elapsed.words(Double(abs(ahead.milliseconds)))
       return Condition(
-        .warning, .clockSkew, .node(subject.text),
+        .clockSkew, .node(subject.text),
         "the clock of \(subject) is \(span) \(ahead > .zero ? "ahead of" : "behind") \(rest)",
         remedy: "run NTP on every node")
     }

@@ -30,18 +30,6 @@ package final class Cluster: Sendable {
     /// By member: its closed ports, also if they have not lasted yet.
     package var suspicions: [NodeName: String] = [:]
     package var otherAddresses: [NodeName: [IPAddress]] = [:]
-    // The apply feature: what this member lacks and another one has. See `ServingState.gap`.
-    package var versionGap: String?
-    package var filesGap: String?
-    // The cloud feature: the VIPs that this member could not fetch.
-    /// The key is `cloud` or `bgp`.
-    package var unroutableVIPs: [String: Set<String>] = [:]
-    // The steering feature: by VIP and next holder, a member whose connections that move would reset.
-    package var brokenTunnels: [String: [NodeName: NodeName]] = [:]
-    // The direct feature, by pool: the servers that other voters keep for their flows, and each server's live flows.
-    package var awaitedServers: [String: Set<String>] = [:]
-    package var directFlows: [String: [String: Int]] = [:]
-    package var directFigures = DirectFigures()
   }
 
   package let controls: any NodeControls

@@ -15,8 +15,6 @@ package struct ClusterPlan: Equatable, Sendable {
   package var services: [ServiceConfiguration]
   package var version: String
   package var drainShares: [String: DrainShare] = [:]
-  /// The VIPs that an ineligible node may not hold even as the last resort.
-  package var strictVIPs: Set<String> = []
   package var zonePort = ZoneTerms.usualPort
   package var paths: PathsMode = .act
 
@@ -46,7 +44,6 @@ package struct ClusterPlan: Equatable, Sendable {
       maximumDraining: configuration.cluster?.maximumDraining ?? 1, services: configuration.services,
       version: Software.version)
     if plan.balancer == nil { waitingListeners = configuration.listeners }
-    strictVIPs = Set(configuration.vips.filter { $0.requires.contains(where: \.strict) }.map(\.name))
     stopTimeout = plan.drainOnStop
     paths = configuration.cluster?.paths ?? .act
     drainShares = configuration.cluster?.drainShares ?? [:]

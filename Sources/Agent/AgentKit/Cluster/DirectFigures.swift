@@ -7,6 +7,10 @@ package struct DirectFigures: Equatable, Sendable {
   /// Both by pool and server.
   package var live: [String: [String: Int]] = [:]
   package var totals: [String: [String: UInt64]] = [:]
+  /// For drains, a server counts as used until a scan proves otherwise.
+  package var flows: [String: [String: Int]] = [:]
+  /// By pool: the servers that other voters keep for their flows.
+  package var awaitedServers: [String: Set<String>] = [:]
 
   package init() {}
 }

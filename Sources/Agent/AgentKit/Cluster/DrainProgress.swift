@@ -40,6 +40,7 @@ package struct DrainProgress: Sendable {
   package var members: [Member]
   package var reports: [NodeName: Received]
   package var now: Instant
+  package var vipsWithoutRelief: [String] = []
 
   package init(members: [Member], reports: [NodeName: Received], now: Instant) {
     self.members = members
@@ -80,7 +81,9 @@ package struct DrainProgress: Sendable {
       }
       guard member.name == node else { continue }
       if let held = report.vipsHeld {
-        for vip in held { block(.vip, vip, 0, hasSuccessor(to: node) ? "still held" : "no other node can take it") }
+        for vip in held {
+          block(.vip, vip, 0, vipsWithoutRelief.contains(vip) ? "no other node can take it" : "still held")
+        }
       } else {
         block(.node, member.name.text, 0, "no status from its elector")
       }
@@ -105,12 +108,6 @@ package struct DrainProgress: Sendable {
         && received.report.services?.contains { $0.name == service && $0.phase == phase } ?? false
     }
   }
-
-  private func hasSuccessor(to node: NodeName) -> Bool {
-    members.contains { $0.name != node && $0.alive && $0.mayHold && !isDraining($0.name) }
-  }
-
-  private func isDraining(_ node: NodeName) -> Bool { reports[node]?.report.draining.contains(node) ?? false }
 
   package static func count(_ count: Int, _ what: String) -> String { "\(count) \(what)\(count == 1 ? "" : "s")" }
 }

@@ -1,6 +1,8 @@
 // The drains of members and of the zone's servers, and how far each has come.
 
 package import APIModel
+internal import Control
+internal import Fitness
 package import Intents
 internal import Kernel
 package import Primitives
@@ -28,7 +30,11 @@ package struct DrainView: ClusterReading, Sendable {
 
   package func progress(of node: NodeName) -> DrainProgress {
     if let registry, registry.isServer(node) { return registry.progress(of: node) }
-    return DrainProgress(members: members, reports: reports, now: Clock.monotonic)
+    var progress: DrainProgress = DrainProgress(members: members, reports: reports, now: Clock.monotonic)
+    let held: [String] = progress.reports[node]?.report.vipsHeld ?? []
+    progress.vipsWithoutRelief = electedVIPs.filter { held.contains($0.name) && placement(of: $0).relief == nil }.map(
+      \.name)
+    return progress
   }
 
   package func drains(only: NodeName?) -> [APIDrain] {

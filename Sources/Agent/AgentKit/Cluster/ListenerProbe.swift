@@ -1,7 +1,7 @@
 // Members probe each other's listeners, so that a standby behind a closed firewall is found before a failover.
 
 internal import APIModel
-package import Control
+internal import Control
 internal import Dispatch
 internal import Kernel
 package import Primitives
@@ -95,18 +95,5 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
       }
       return there.isEmpty && reached.contains { $0.vip == nil }
     }
-  }
-}
-
-extension IPAddress {
-  /// A listener that binds this address gets the clients of `address`.
-  package func receives(at address: IPAddress) -> Bool {
-    self == address || (isUnspecified && family == address.family)
-  }
-}
-
-extension ListenerConfiguration {
-  package func receives(at vip: VIPConfiguration) -> Bool {
-    bind.contains { end in vip.addresses.contains { end.address.receives(at: $0.address) } }
   }
 }

@@ -145,7 +145,7 @@ package final class OverrideStore: AgentPart {
     guard let fault = store.unwritten else { return }
     sources.conditions.append(
       Condition(
-        .warning, .stateNotStored, .agent,
+        .stateNotStored, .agent,
         "drains and overrides are in memory only, and may be lost when the agent restarts: \(fault)",
         remedy: "free up space in the state directory; the agent then saves them"))
   }

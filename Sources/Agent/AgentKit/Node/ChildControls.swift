@@ -8,10 +8,6 @@ package import Primitives
 package protocol ChildControls: NodeControls {
   /// The running balancer gets `changes`, and a later one starts with `whole`.
   func setTLS(changes: [TLSUpdate], whole: [TLSUpdate])
-  /// By VIP: the names whose ACME certificates other nodes have and this one lacks.
-  func setLackingCertificates(_ names: [String: [String]])
-  /// The listeners whose paths hold no usable certificate.
-  func setBareListeners(_ names: Set<String>)
 
   func setNameServer(_ sockets: (any SharedSockets)?)
   func setNames(_ orders: [NameOrder])
@@ -20,10 +16,6 @@ package protocol ChildControls: NodeControls {
   /// On the boot clock: the first orders about names that the balancer has not confirmed.
   var namesWaitSince: Instant? { get }
 
-  /// By VIP: the reason why this node cannot bring the VIP's traffic to itself.
-  /// `kind` is the implied requirement: `cloud`, `bgp`, `direct` or `start`. A fault that counts only beside a better member is a
-  /// fact instead; see `setFacts`.
-  func setReachProblems(_ problems: [String: String], of kind: String)
   /// See `BalancerCommand.endKeepAlive`. Each feature has its own list. A new balancer learns of them with the next call.
   func endKeepAlive(at addresses: [IPAddress], for feature: String)
 
@@ -60,17 +52,5 @@ package struct RequirementAnswer: Equatable, Sendable {
   package init(met: Bool, cause: String) {
     self.met = met
     self.cause = cause
-  }
-}
-
-extension PoolStatus {
-  /// The servers that count for a requirement.
-  package var servingCount: Int { servers.count { $0.state == .up && $0.weight > 0 } }
-
-  package func requirementCause(isSwitch: Bool) -> String {
-    let weightless = servers.count { $0.state == .up && $0.weight == 0 }
-    return (isSwitch ? "its clients are switched to pool \(name): " : "")
-      + "\(servingCount) of \(servers.count) servers are up"
-      + (weightless == 0 ? "" : " (not counting \(weightless) with weight 0)")
   }
 }

@@ -21,6 +21,8 @@ package struct NodeView: Sendable {
   package var links: [LinkStatus] = []
   /// By VIP: what it requires of this node, and what of it is there.
   package var requirements: [String: [APIRequirement]] = [:]
+  /// See `CheckFacts.obstacle`.
+  package var obstructedVIPs: Set<String> = []
   /// From the agent itself and from the guardian.
   package var warnings: [String] = []
   /// Nil for a lone balancer.
@@ -34,6 +36,8 @@ package struct NodeView: Sendable {
   package init() {}
 }
 
+package enum DrainReason: Sendable { case order, stop }
+
 /// What the operators' side may see of this node and have it do. None of it blocks.
 package protocol NodeControls: AnyObject, Sendable {
   var view: NodeView { get }
@@ -43,8 +47,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func setOrders(_ orders: [ServerOrder])
   /// The whole list of routes that operators sent elsewhere. Kept over restarts of the balancer.
   func setSwitches(_ switches: [RouteSwitch])
-  /// Whether this node is being drained: it gives its VIPs away and takes none. Kept over restarts of the elector.
-  func setDraining(_ draining: Bool)
+  /// While any reason holds, this node gives its VIPs away and takes none. Kept over restarts of the elector.
+  func setDraining(_ draining: Bool, for reason: DrainReason)
   /// A drain leaves these VIPs here for now, and each of their connections ends after its request. Each call closes the idle ones.
   func deferDrain(of vips: [VIPConfiguration])
   /// Asks the service manager for this much more time to stop.

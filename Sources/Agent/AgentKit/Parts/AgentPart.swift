@@ -84,6 +84,22 @@ package protocol RunningAgent: Sendable {
   func status(of sources: APISources) -> APIStatus
 }
 
+extension RunningAgent {
+  /// The preflight of an order. Returns warnings.
+  package func admit(isForced: Bool?, _ change: @escaping @Sendable (inout Forecast) -> Void) async throws(Refusal)
+    -> [String]
+  {
+    try RiskJudge(.order, isForced: isForced == true).judge(await parts.risks(of: .order(change)))
+  }
+
+  package var certificates: [APICertificate] {
+    parts.first(offering: (any CertificateListing).self)?.certificates ?? []
+  }
+  package var lostCertificateNames: [String: String] {
+    parts.first(offering: (any CertificateListing).self)?.namesLost ?? [:]
+  }
+}
+
 package struct ClusterStep: Sendable {
   package let now = Clock.monotonic
   /// All parts act on the same document.

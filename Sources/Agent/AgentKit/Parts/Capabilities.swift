@@ -89,6 +89,17 @@ package protocol ServiceControl: Sendable {
   func isHandedOver(_ document: AcceptedDocument) -> Bool
 }
 
+/// A part that knows of files which this member lacks and another one has. See `ServingState.gap`.
+package protocol FileWatching: Sendable {
+  /// `mayPass`: a deployment may be replacing them.
+  var missingFiles: (cause: String, mayPass: Bool)? { get }
+}
+
+/// The flows that pass this node besides its balancer.
+package protocol FlowCounting: Sendable {
+  var counts: DirectFigures { get }
+}
+
 package enum RoleExclusion: Sendable { case outOfRole, dead }
 
 /// Afloat's own name servers, as the place for the TXT values of ACME challenges.

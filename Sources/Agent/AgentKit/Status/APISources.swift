@@ -7,16 +7,12 @@ package import Settings
 
 package struct APISources: Sendable {
   package var node: NodeName
-  package var version: String
-  package var started: APITime
   package var configuration: Configuration
   package var view: NodeView
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
   /// The parts' own. The API adds those that follow from the other fields.
   package var conditions: [Condition] = []
-
-  // MARK: From the core
 
   package var drains: [APIDrain] = []
   package var switches: [RouteSwitch] = []
@@ -31,38 +27,28 @@ package struct APISources: Sendable {
   /// How far the clocks of other nodes are ahead of this node's.
   package var clocksAhead: [NodeName: TimeSpan] = [:]
 
-  // MARK: From features
-
-  package var services: [APIService] = []
-  /// The services whose leader has handed over as planned, a moment ago.
-  package var handedOverServices: Set<String> = []
-  package var certificates: [APICertificate] = []
-  /// Warnings, by certificate file.
-  package var lostCertificateNames: [String: String] = [:]
-  package var certificateSummaries: [APICertificateSummary] = []
-  package var zone: APIZoneSummary?
-  package var membership: APIMembership?
-  package var rolling: APIRolling?
-  package var alerts: APIAlerts?
-  package var dns: APIDNS?
-  /// By VIP.
-  package var reach: [String: APIReach] = [:]
-  package var shares: [String: [APIMemberShare]] = [:]
-  /// See `Cluster.State.brokenTunnels`.
-  package var brokenTunnels: [String: [NodeName: NodeName]] = [:]
-  package var reachRequestCount = 0
-  package var bgpSessions: [APIBGPSession]?
+  /// The status under construction. Each feature writes its own section, and the API adds the rest.
+  package var shown: APIStatus
 
   package init(node: NodeName, version: String, started: APITime, configuration: Configuration, view: NodeView) {
-    self.node = node
-    self.version = version
-    self.started = started
-    self.configuration = configuration
-    self.view = view
+    (self.node, self.configuration, self.view) = (node, configuration, view)
+    shown = APIStatus(
+      verdict: .ok, reasons: [], cluster: configuration.cluster?.name, node: node.text, version: version,
+      started: started,
+      vips: configuration.vips.map {
+        APIVIP(name: $0.name, addresses: [], interface: "", holder: nil, since: nil, cause: "")
+      })
+  }
+
+  package subscript(vip name: String) -> APIVIP? {
+    get { shown.vips.first { $0.name == name } }
+    set {
+      if let newValue, let index = shown.vips.firstIndex(where: { $0.name == name }) { shown.vips[index] = newValue }
+    }
   }
 
   package mutating func warn(_ code: Condition.Code, _ subject: Condition.Subject, _ messages: [String]) {
-    conditions += messages.map { Condition(.warning, code, subject, $0) }
+    conditions += messages.map { Condition(as: .warning, code, subject, $0) }
   }
 
   package mutating func warn(_ code: Condition.Code, _ subject: Condition.Subject, _ message: String?) {

@@ -19,7 +19,7 @@ extension Explainer {
       ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
       + result.conditions.map(\.text)
       + status.conditions.filter { $0.code == .gateWarning && vip.fence != "kernel-gate" }.map(\.text)
-    result.checks = vip.checks
+    (result.checks, result.placement) = (vip.checks, vip.placement)
     result.why += status.conditions.filter { [.pathFailing, .faultRemembered].contains($0.code) }.map(\.text)
     if let reach = vip.reach, reach.confirmed || vip.holder == nil { result.why.append(reach.summary) }
     if let shares = vip.sharesSummary {
@@ -45,19 +45,20 @@ extension Explainer {
     }
     if let holder = vip.holder {
       result.changes.append("if \(holder) fails, \(fate(of: vip))")
-      if let next = successors(of: vip).first {
+      if let next = placement(of: vip).standbys.first {
         result.changes.append("`afloat move \(name) \(next)` or `afloat drain \(holder)` hands it over")
       }
     }
-    let last: [String] = standbysWithWrongClock(of: vip)
+    let late: [String] = (vip.checks ?? []).filter { $0.node != vip.holder && $0.bad.contains("clock") }.map(\.node)
     addPreference(
-      rules.vips[name], holder: vip.holder, able: successors(of: vip).filter { !last.contains($0) }, to: &result)
-    result.why += last.map { "\($0) ranks last, because its clock differs from the majority's" }
-    for member in status.members
-    where member.role == "voter" && !(isHeard(member) && vip.eligible.contains(member.name)) {
-      result.why.append("\(member.name) is not eligible: \(obstacle(of: member, vip))")
-      if drain(of: member.name) != nil {
-        result.changes.append("`afloat undrain \(member.name)` lets \(member.name) hold the VIP again")
+      rules.vips[name], holder: vip.holder, able: placement(of: vip).standbys.filter { !late.contains($0) }, to: &result
+    )
+    result.why += late.map { "\($0) ranks last, because its clock differs from the majority's" }
+    for one in placement(of: vip).excluded where one.reason != "no_majority" {
+      let cause: String = member(one.node)?.fault ?? drain(of: one.node).map(words) ?? one.cause
+      result.why.append("\(one.node) is not eligible: \(cause)")
+      if drain(of: one.node) != nil {
+        result.changes.append("`afloat undrain \(one.node)` lets \(one.node) hold the VIP again")
       }
     }
     result.why += vip.requires.map {
@@ -72,16 +73,9 @@ extension Explainer {
     return result
   }
 
-  private func successors(of vip: APIVIP) -> [String] {
-    let all: [String] = (rules.vips[vip.name]?.order ?? vip.eligible).filter {
-      $0 != vip.holder && vip.eligible.contains($0) && member($0).map(isHeard) == true
-    }
-    let last: [String] = standbysWithWrongClock(of: vip)
-    return all.filter { !last.contains($0) } + all.filter(last.contains)
-  }
-
-  private func standbysWithWrongClock(of vip: APIVIP) -> [String] {
-    (vip.checks ?? []).filter { $0.node != vip.holder && $0.bad.contains("clock") }.map(\.node)
+  /// An agent of an earlier release publishes none.
+  private func placement(of vip: APIVIP) -> APIPlacement {
+    vip.placement ?? APIPlacement(successors: vip.eligible.filter { $0 != vip.holder })
   }
 
   /// The result of the holder's failure.
@@ -89,21 +83,9 @@ extension Explainer {
     if vip.quorum == "majority", !hasMajority(without: vip.holder) {
       return "no majority is left, and VIP \(vip.name) has no holder"
     }
-    return successors(of: vip).first.map { "\($0) takes VIP \(vip.name)" }
-      ?? "no eligible node is left for VIP \(vip.name)"
-  }
-
-  private func obstacle(of member: APIMember, _ vip: APIVIP) -> String {
-    if !isHeard(member) { return member.fault ?? "it is unreachable" }
-    if let drain = drain(of: member.name) { return words(drain) }
-    if member.isSelf, let cause = vip.ineligible { return cause }
-    if let check: String = vip.checks?.first(where: { $0.node == member.name })?.bad.first,
-      !["requirements", "clock"].contains(check)
-    {
-      return "it fails the check `\(check)`"
-    }
-    return member.state == .starting
-      ? "it is starting" : "it reports itself ineligible (run `afloat explain` on that node for the cause)"
+    let placement: APIPlacement = placement(of: vip)
+    guard let next: String = placement.successors.first else { return "no eligible node is left for VIP \(vip.name)" }
+    return "\(next) takes VIP \(vip.name)" + (placement.standbys.contains(next) ? "" : " as the last resort")
   }
 
   // MARK: Services
@@ -122,7 +104,8 @@ extension Explainer {
     if let count = service.acknowledgements {
       result.why.append("each write waits for \(Words.count(count, "synchronous replica"))")
     }
-    let able = successors(of: service)
+    let able: [String] = service.placement?.standbys ?? []
+    result.placement = service.placement
     if let leader = service.leader {
       result.changes.append("if \(leader) fails, \(fate(of: service))")
       if !service.paused {
@@ -155,16 +138,9 @@ extension Explainer {
     return "\(member.name): \(notes.compactMap { $0 }.joined(separator: ", "))"
   }
 
-  private func successors(of service: APIService) -> [String] {
-    let able = service.members.filter {
-      $0.name != service.leader && $0.fit == true && $0.counts != false && drain(of: $0.name) == nil
-    }.map(\.name)
-    return rules.services[service.name]?.order.filter(able.contains) ?? able
-  }
-
   /// The result of the leader's failure.
   func fate(of service: APIService) -> String {
-    let (vacant, able) = ("service \(service.name) has no leader", successors(of: service))
+    let (vacant, able) = ("service \(service.name) has no leader", service.placement?.successors ?? [])
     if service.paused { return "\(vacant), since it is paused" }
     if !hasMajority(without: service.leader) { return "\(vacant), since no majority is left" }
     if rules.services[service.name]?.automatic == false {

@@ -17,9 +17,10 @@ package struct Explanation: Encodable, Equatable, Sendable {
   package var conditions: [Condition]
   /// Of a VIP.
   package var checks: [APIMemberChecks]?
+  package var placement: APIPlacement?
 
   enum CodingKeys: String, CodingKey {
-    case kind, name, state, summary, why, changes, events, conditions, checks
+    case kind, name, state, summary, why, changes, events, conditions, checks, placement
     case seenFrom = "seen_from"
   }
 

@@ -1,5 +1,6 @@
 // Fills the first configuration with the facts of this machine: its name, network, hypervisor and database.
 
+internal import Control
 internal import Kernel
 internal import Primitives
 
@@ -37,7 +38,7 @@ extension FirstFile {
       }
         ?? (job.postgresql ? Self.database(for: (route.yaml == nil ? prefix : own).network) : .plain))
     (requirements, reach, cloud) = (job.requirements, route.yaml, try route.section())
-    isVirtualMachine = reach != nil || Self.detectsHypervisor
+    isVirtualMachine = announcement == .cloud || Self.detectsHypervisor
     let family: String = vip.family == .v4 ? "ipv4" : "ipv6"
     forwardsPackets = (try? Files.read("/proc/sys/net/\(family)/conf/all/forwarding"))?.first == UInt8(ascii: "1")
   }

@@ -1,5 +1,6 @@
 // The short, commented configuration that `afloat init` writes.
 
+internal import Control
 package import Primitives
 internal import Settings
 
@@ -25,6 +26,7 @@ package struct FirstFile {
   /// These are YAML already.
   var requirements: [String] = []
   var reach: String?
+  var announcement: VIPConfiguration.Announcement { reach == nil ? .arp : .cloud }
   var cloud: [String] = []
 
   package init(
@@ -58,14 +60,14 @@ package struct FirstFile {
   package var profile: (name: String, effect: String)? {
     guard isVirtualMachine else { return nil }
     switch purpose {
-    case .application where reach == nil, .plain where reach == nil && !forwardsPackets:
+    case .application where announcement == .arp, .plain where announcement == .arp && !forwardsPackets:
       return ("vm-fast", "connections survive short VM pauses")
     default: return ("vm", "slower failover that tolerates VM pauses")
     }
   }
 
   package var text: String {
-    let transport: String = reach == nil ? "" : "  transport: unicast         # clouds deliver no multicast\n"
+    let transport: String = announcement == .arp ? "" : "  transport: unicast         # clouds deliver no multicast\n"
     let provider: String = cloud.isEmpty ? "" : "cloud:\n" + cloud.map { "  \($0)\n" }.joined()
     let profile: String =
       profile.map { "  profile: \($0.name)\(String(repeating: " ", count: 18 - $0.name.count))# \($0.effect)\n" } ?? ""
@@ -92,7 +94,7 @@ package struct FirstFile {
       return "vips:\n  main: \(vipEntry(requiring: requirements))"
     case .application(let port, let listener, let isTCP, let servers):
       // Members cannot probe a cloud's VIP, so the pool shows whether a holder is cut off.
-      let further: [String] = (reach == nil ? [] : ["{pool: app}"]) + requirements
+      let further: [String] = (announcement == .arp ? [] : ["{pool: app}"]) + requirements
       let listed: [String] = servers.enumerated().map { place, host in
         "\n      s\(place + 1): " + Self.scalar(host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)")
       }

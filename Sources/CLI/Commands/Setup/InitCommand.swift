@@ -78,7 +78,9 @@ struct InitCommand: ParsableCommand {
     if config == LocalNode.usualConfiguration { local.enableUnit(connection) }
     let conditions: [Condition] = report.started ? try awaitHolder(file) : []
     if !report.started { say("start the agent with: afloat agent --config \(config)") }
-    if file.reach != nil { say("`afloat cloud setup` prints the permissions and the other steps at the provider") }
+    if file.announcement == .cloud {
+      say("`afloat cloud setup` prints the permissions and the other steps at the provider")
+    }
     if conditions.contains(where: { $0.code == .cloudFailing }) {
       throw ChangeStatus.unfinished.failure(
         "the VIP does not work in the cloud yet (fix the cause above, and run init again)")
@@ -135,7 +137,7 @@ struct InitCommand: ParsableCommand {
       connection.warn(route.warnings(on: file.interface))
       connection.warn(try job.probe(own: file.address, vip: isTranslated ? file.address : file.vip.address))
     }
-    if !Files.exists(config), file.reach == nil,
+    if !Files.exists(config), file.announcement == .arp,
       let owner = AddressProbe.owner(of: file.vip.address, on: file.interface)
     {
       try FirstFile.refuseBesideKeepalived(file.vip.address)

@@ -13,11 +13,12 @@ struct ForgetCommand: ParsableCommand {
   @Argument(help: "The servers.")
   var names: [String]
 
+  @OptionGroup var force: ForceOption
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {
     var order = APIZoneOrder(names: names)
-    order.by = Operator.name
+    (order.by, order.force) = (Operator.name, force.field)
     guard let answer: APIZoneAnswer = try connection.order(Endpoints.forget, order) else { return }
     Terminal.write(
       "\(Words.few(answer.names)) \(answer.names.count == 1 ? "is" : "are") forgotten (removed from the zone)\n")

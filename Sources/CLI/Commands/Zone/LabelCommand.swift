@@ -19,6 +19,7 @@ struct LabelCommand: ParsableCommand {
   @Option(help: ArgumentHelp("A label to remove; may be repeated.", valueName: "label"))
   var remove: [String] = []
 
+  @OptionGroup var force: ForceOption
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
@@ -32,7 +33,7 @@ struct LabelCommand: ParsableCommand {
     var order = APIZoneOrder(names: names)
     order.add = add
     order.remove = remove
-    order.by = Operator.name
+    (order.by, order.force) = (Operator.name, force.field)
     guard let answer: APIZoneAnswer = try connection.order(Endpoints.label, order) else { return }
     let changes = add.map { "with label \($0)" } + remove.map { "without label \($0)" }
     Terminal.write("\(Words.few(answer.names)): now \(Words.printable(changes.joined(separator: ", ")))\n")

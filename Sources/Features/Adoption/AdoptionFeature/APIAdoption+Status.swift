@@ -9,17 +9,17 @@ extension APIAdoption {
     guard phase.isRest else {
       let words = "adoption: \(phase.words)" + (waiting.first.map { "; waiting for \($0)" } ?? "")
       // No VIP fails over until the run goes on.
-      return [Condition(isComplete ? .degraded : .critical, .adoptionRunning, .cluster, words)]
+      return [Condition(as: isComplete ? .degraded : .critical, .adoptionRunning, .cluster, words)]
     }
     return vips.compactMap { vip in
       if vip.keepalived.count > 1 {
         return Condition(
-          .critical, .keepalivedSplitBrain, .vip(vip.name),
+          .keepalivedSplitBrain, .vip(vip.name),
           "keepalived holds VIP \(vip.name) on \(vip.keepalived.joined(separator: " and "))", nodes: vip.keepalived)
       }
       guard vip.keepalived.isEmpty, isComplete, waiting.isEmpty else { return nil }
       return Condition(
-        .critical, .keepalivedVIPUnheld, .vip(vip.name),
+        .keepalivedVIPUnheld, .vip(vip.name),
         "VIP \(vip.name) has no holder: keepalived does not hold it, and Afloat has not adopted it yet",
         remedy: "afloat adopt keepalived")
     }

@@ -3,6 +3,7 @@
 package import APIModel
 internal import AgentKit
 package import Control
+internal import Fitness
 package import Primitives
 
 package struct AdoptionSurvey: Sendable {
@@ -39,8 +40,10 @@ package struct AdoptionSurvey: Sendable {
   private func forecast(_ vip: VIPConfiguration) -> NodeName? {
     let fit = members.filter { reports[$0].map { $0.mayHold && $0.unfit[vip.name] == nil } ?? false }
     if vip.failback == .never, let holder = keepalivedHolders(vip.name).first(where: fit.contains) { return holder }
-    func priority(_ node: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: node, prefer: vip.prefer) }
-    return fit.max { priority($0) < priority($1) }
+    let all: [Contender] = fit.map {
+      Contender($0, priority: Preference.priority(vip: vip.name, node: $0, prefer: vip.prefer), isHealthy: true)
+    }
+    return Placement(holder: nil, all).successors.first
   }
 
   package var shown: APIAdoption {

@@ -66,7 +66,7 @@ final class AlertKeeper: AgentPart {
 
   func contribute(to sources: inout APISources) {
     guard let shown else { return }
-    sources.alerts = shown
+    sources.shown.alerts = shown
     for receiver in shown.receivers where receiver.failing {
       let cause = receiver.fault.map { ": \($0)" } ?? ""
       sources.warn(
@@ -77,7 +77,7 @@ final class AlertKeeper: AgentPart {
   }
 
   func addMetrics(to metrics: inout MetricsText, _ sources: APISources) {
-    metrics.alerts(sources.alerts?.receivers ?? [])
+    metrics.alerts(sources.shown.alerts?.receivers ?? [])
   }
 
   /// Stops before the supervisor does, since a node that shuts down would report its own dismantling.
@@ -147,8 +147,10 @@ final class AlertKeeper: AgentPart {
   private func watch(_ agent: any RunningAgent) async {
     while !Task.isCancelled, !board.configuration.alerts.isEmpty || shown != nil {
       let sources = await agent.sources()
-      let seen = AlertSurvey(sources, agent.status(of: sources), uptime: Clock.monotonic - started).observation
-      let size = sources.configuration.pools.reduce(sources.certificates.count) { $0 + $1.servers.count }
+      let seen = AlertSurvey(
+        sources, agent.status(of: sources), certificates: agent.certificates, uptime: Clock.monotonic - started
+      ).observation
+      let size = sources.configuration.pools.reduce(agent.certificates.count) { $0 + $1.servers.count }
       for _ in 0..<(size > Self.largeCount ? 4 : 1) where !Task.isCancelled {
         await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
           queue.async {

@@ -20,17 +20,16 @@ package struct AlertSurvey {
 
   private let sources: APISources
   private let status: APIStatus
+  private let certificateRows: [APICertificate]
   private let uptime: TimeSpan
 
-  package init(_ sources: APISources, _ status: APIStatus, uptime: TimeSpan) {
-    self.sources = sources
-    self.status = status
-    self.uptime = uptime
+  package init(_ sources: APISources, _ status: APIStatus, certificates: [APICertificate] = [], uptime: TimeSpan) {
+    (self.sources, self.status, certificateRows, self.uptime) = (sources, status, certificates, uptime)
   }
 
   package var facts: [Fact] {
-    [outages, moves, members, reboots, zone, sites, servers, certificates, files, duplicates, cloud, bgp, steering]
-      .flatMap { $0 } + (uptime < Self.startGrace ? [.unknown(.degraded)] : status.degradedFacts)
+    let found: [Fact] = status.conditionFacts(isStarting: uptime < Self.startGrace) + sites
+    return [found, outages(besides: found), moves, members, zone, servers, certificates, files].flatMap { $0 }
   }
 
   private var sites: [Fact] { status.dns?.facts(mayJudgeOutages: uptime >= Self.startGrace) ?? [] }
@@ -52,55 +51,26 @@ package struct AlertSurvey {
 
   // MARK: Outages
 
-  /// The verdict decides, and supplies the words, so that an alert never contradicts `status`.
-  private var outages: [Fact] {
-    if uptime < Self.startGrace { return [.unknown(.critical), .unknown(.noQuorum)] }
-    var facts = poolOutages
-    func add(
-      _ kind: AlertKind, _ subject: String, _ code: Condition.Code, of about: Condition.Subject, recovery: String
-    ) {
-      guard let text = status.conditions.first(code, of: about)?.text else { return }
-      facts.append(Fact(kind, subject, text: text, recovery: recovery))
+  /// Every `CRITICAL` raises an alert, and a child that is down cannot end one.
+  private func outages(besides found: [Fact]) -> [Fact] {
+    if uptime < Self.startGrace { return [.unknown(.critical)] }
+    var facts: [Fact] =
+      lacksElector ? [.unknown(.critical, "vip/"), .unknown(.noQuorum), .unknown(.configuration, "duplicate/")] : []
+    if lacksBalancer { facts.append(.unknown(.critical, "pool/")) }
+    for pool in status.pools
+    where status.conditions.first(.poolStarting, of: .pool(pool.name)) != nil
+      && pool.servers.contains(where: { $0.state == .starting })
+    {
+      facts.append(.unknown(.critical, "pool/\(pool.name)"))
     }
-    add(.noQuorum, "voters", .noMajority, of: .voters, recovery: "the voters have a majority again")
-    for vip in status.vips where vip.holder == nil {
-      add(
-        .critical, "vip/\(vip.name)", .vipUnheld, of: .vip(vip.name),
-        recovery: "VIP \(vip.name) is no longer without a holder")
-    }
-    for name in sources.reach.keys.sorted() {
-      add(
-        .critical, "cloud/\(name)", .cloudOutage, of: .vip(name), recovery: "the cloud's outage of VIP \(name) is over")
-      add(.critical, "bgp/\(name)", .bgpOutage, of: .vip(name), recovery: "the BGP outage of VIP \(name) is over")
-    }
-    for name in status.services.map(\.name) {
-      add(
-        .critical, "service/\(name)", .serviceNoLeader, of: .service(name),
-        recovery: "service \(name) is no longer without a leader")
-    }
-    facts += sources.disputes.map {
-      Fact(.critical, "holders/\($0.vip)", text: $0.words, recovery: "VIP \($0.vip) no longer has several holders")
-    }
-    if status.verdict == .critical, let reason = status.conditions.first?.text {
-      let other = Fact(.critical, "status", text: reason, recovery: "the status is no longer CRITICAL")
-      let isExplained = (facts + sites).contains {
-        !$0.isUnknown && $0.kind != AlertKind.siteDown.rawValue && $0.isProblem
-      }
-      facts.append(!isExplained ? other : .unknown(.critical, "status"))
-    }
-    return facts + (lacksElector ? [.unknown(.critical, "vip/"), .unknown(.noQuorum)] : [])
-  }
-
-  private var poolOutages: [Fact] {
-    if lacksBalancer { return [.unknown(.critical, "pool/")] }
-    return status.pools.compactMap { pool in
-      let (subject, conditions) = ("pool/\(pool.name)", status.conditions)
-      if let outage = conditions.first(.poolOutage, of: .pool(pool.name)) {
-        return Fact(.critical, subject, text: outage.text, recovery: "the outage of pool \(pool.name) is over")
-      }
-      guard conditions.first(.poolStarting, of: .pool(pool.name)) != nil else { return nil }
-      return pool.servers.contains { $0.state == .starting } ? .unknown(.critical, subject) : nil
-    }
+    guard status.verdict == .critical, let reason: String = status.conditions.first?.text else { return facts }
+    let kinds: [String] = [AlertKind.critical, .noQuorum].map(\.rawValue)
+    let isExplained: Bool = found.contains { !$0.isUnknown && kinds.contains($0.kind) }
+    return facts + [
+      isExplained
+        ? .unknown(.critical, "status")
+        : Fact(.critical, "status", text: reason, recovery: "the status is no longer CRITICAL")
+    ]
   }
 
   // MARK: Nodes
@@ -126,7 +96,7 @@ package struct AlertSurvey {
   }
 
   private func wasHandedOver(_ service: String) -> Bool {
-    sources.handedOverServices.contains(service)
+    status.services.contains { $0.name == service && $0.wasHandedOver }
   }
 
   private var members: [Fact] {
@@ -146,15 +116,6 @@ package struct AlertSurvey {
         .memberGone, member.name, state: hasOtherKey ? "key" : "bad",
         text: "member \(member.name) is gone: \(member.fault ?? cause)",
         recovery: "member \(member.name) is no longer missing")
-    }
-  }
-
-  private var reboots: [Fact] {
-    if uptime < Self.startGrace { return [.unknown(.memberGone, "reboot/")] }
-    return status.conditions.compactMap { condition in
-      guard condition.code == .rebootOverdue, let node = condition.nodes.first else { return nil }
-      return Fact(
-        .memberGone, "reboot/\(node)", text: condition.text, recovery: "the reboot of \(node) is no longer overdue")
     }
   }
 
@@ -201,8 +162,8 @@ package struct AlertSurvey {
   }
 
   private var certificates: [Fact] {
-    if uptime < Self.startGrace, sources.certificates.isEmpty { return [.unknown(.certificate)] }
-    let troubled = sources.certificates.filter { $0.fault != nil || $0.state != .valid && $0.state != .superseded }
+    if uptime < Self.startGrace, certificateRows.isEmpty { return [.unknown(.certificate)] }
+    let troubled = certificateRows.filter { $0.fault != nil || $0.state != .valid && $0.state != .superseded }
     return Dictionary(grouping: troubled) { $0.use.rawValue }.flatMap { use, rows in
       Fact.folding(
         rows.map(certificate), .certificate, group: use, noun: "certificates (\(use))", are: "expiring or unusable")
@@ -229,69 +190,6 @@ package struct AlertSurvey {
   }
 
   // MARK: Configuration
-
-  /// Strangers that claim a VIP. A rival among the members is an outage instead.
-  private var duplicates: [Fact] {
-    guard let elector = sources.view.elector, uptime >= Self.startGrace else {
-      return [.unknown(.configuration, "duplicate/")]
-    }
-    return elector.vips.compactMap { vip -> Fact? in
-      guard vip.rivals.isEmpty, let text = status.conditions.first(.vipDuplicateAddress, of: .vip(vip.name))?.text
-      else { return nil }
-      return Fact(
-        .configuration, "duplicate/\(vip.name)", text: text,
-        recovery: "VIP \(vip.name) is no longer claimed by another machine")
-    }
-  }
-
-  /// A cloud that could not follow the next failover.
-  private var cloud: [Fact] {
-    if uptime < Self.startGrace { return sources.reach.isEmpty ? [] : [.unknown(.configuration, "cloud/")] }
-    return sources.reach.keys.sorted().compactMap { name in
-      let found = status.conditions.first {
-        $0.subject == .vip(name) && $0.severity == .degraded
-          && [.cloudFailing, .cloudContested, .cloudMoving].contains($0.code)
-      }
-      guard let text = (status.conditions.first(.cloudFailing, of: .vip(name)) ?? found)?.text else { return nil }
-      var fact = Fact(.configuration, "cloud/\(name)", text: text, recovery: "the cloud follows VIP \(name) again")
-      fact.patience = Self.rolloutPatience
-      return fact
-    }
-  }
-
-  /// One fact for each member, however many VIPs and sessions its daemon has.
-  private var bgp: [Fact] {
-    guard sources.bgpSessions != nil else { return [] }
-    if uptime < Self.startGrace { return [.unknown(.configuration, "bgp/")] }
-    return status.members.compactMap { member in
-      let subject = "bgp/\(member.name)"
-      guard let found = status.conditions.first(where: { $0.code == .bgpFailing && $0.concerns(node: member.name) })
-      else {
-        let isOut = status.conditions.contains { $0.code == .bgpOutage && $0.concerns(node: member.name) }
-        return isOut || member.state == .dead ? .unknown(.configuration, subject) : nil
-      }
-      var fact = Fact(.configuration, subject, text: found.text, recovery: "BGP works on \(member.name) again")
-      fact.patience = Self.rolloutPatience
-      return fact
-    }
-  }
-
-  private var steering: [Fact] {
-    guard sources.view.elector?.steering != nil || !sources.shares.isEmpty else { return [] }
-    if uptime < Self.startGrace { return [.unknown(.configuration, "steering/")] }
-    let all = status.conditions.filter {
-      $0.severity == .degraded && [.steeringFailing, .steeringNoShare].contains($0.code)
-    }
-    return status.members.compactMap { member in
-      let subject = "steering/\(member.name)"
-      guard let found = all.first(where: { $0.concerns(node: member.name) }) else {
-        return member.state == .alive ? nil : .unknown(.configuration, subject)
-      }
-      var fact = Fact(.configuration, subject, text: found.text, recovery: "steering works on \(member.name) again")
-      fact.patience = Self.rolloutPatience
-      return fact
-    }
-  }
 
   private var files: [Fact] {
     var facts = status.members.filter { !$0.isSelf }.map { Fact.unknown(.configuration, "refused/\($0.name)") }

@@ -134,7 +134,7 @@ actor BGPController: AgentPart, ClusterReading {
     followRejoin(own, view, now: now)
     let vips = own.vips.reduce(into: [:]) { $0[$1.name] = observe($1, view) }
     tracker?.follow(vips, now: now)
-    for vip in own.vips where !vip.servesAll { followHandover(of: vip.name, vips[vip.name], view, now: now) }
+    for vip in own.vips where vip.servers != .all { followHandover(of: vip.name, vips[vip.name], view, now: now) }
     drainBlockers = drainBlockers.filter { now < $0.value.until }
     guard let tracker else { return }
     if let last = polledAt, now >= last + tracker.pollInterval {
@@ -173,7 +173,7 @@ actor BGPController: AgentPart, ClusterReading {
     }
     isAlone = !voters.isEmpty && !voters.contains(where: alive.contains)
     if !isAlone || isSurvivor { families.formUnion(tracker.restartingFamilies) }
-    let leased = own.vips.filter { $0.lease != nil }.map(\.name)
+    let leased = own.vips.with(.leaseHolder).map(\.name)
     let holdsLease = (view.elector?.vips ?? []).contains { $0.role == .holder && leased.contains($0.name) }
     if isAlone, !isSurvivor, !holdsLease, tracker.establishedFamilies == nil || lacksOwnFamily { families = [] }
     // A leaf without its spines keeps the sessions. When it returns, this node must not displace the real holder.
@@ -221,7 +221,7 @@ actor BGPController: AgentPart, ClusterReading {
     var seen = AnnouncementTracker.VIP(addresses: vip.addresses.map(\.address), isHeld: isHeld || sharesRoute)
     seen.isAnnouncedElsewhere = heard.values.contains { [.announced, .partial].contains($0.report.exports[vip.name]) }
     seen.isReached = Set(heard.values.flatMap { $0.report.reached ?? [] }).isSuperset(of: seen.addresses)
-    let lacksGate = vip.lease != nil && view.gate?.fenced.contains(vip.name) != true
+    let lacksGate = vip.servers == .leaseHolder && view.gate?.fenced.contains(vip.name) != true
     seen.obstacle = fuse.problem ?? (lacksGate ? "with quorum, the kernel gate must guard every interface" : nil)
     // A longer wait could make a service fail over.
     let isWaiting =
@@ -305,9 +305,7 @@ actor BGPController: AgentPart, ClusterReading {
 
   private func tell(problems: [String: String]) {
     guard exchange(&toldProblems, with: problems) != problems else { return }
-    // A service's VIP stays with its leader, so the service acts on the problem instead.
-    cluster.update { $0.unroutableVIPs["bgp"] = Set(problems.keys) }
-    context.controls.setReachProblems(problems.filter { own?.serviceVIPs.contains($0.key) != true }, of: "bgp")
+    context.controls.setFacts(problems.mapValues(CheckFacts.init), from: .route)
   }
 
   private func recordChanges(to report: MemberReport) {
@@ -323,25 +321,25 @@ actor BGPController: AgentPart, ClusterReading {
   // MARK: Status
 
   func contribute(to sources: inout APISources) {
-    let vips = sources.configuration.vips.filter { $0.bgp != nil }
+    let vips = sources.configuration.vips.with(.bgp)
     guard !vips.isEmpty else { return }
     advance()
     var reports = heard.mapValues(\.report)
     reports[plan.node] = told
-    let status = BGPStatus(reports: reports, shared: Set(vips.filter(\.servesAll).map(\.name)))
+    let status = BGPStatus(reports: reports, shared: Set(vips.with(.all).map(\.name)))
     for (vip, addresses) in vips.map({ ($0.name, $0.addresses.map(\.address)) }) {
       let holder = sources.view.elector?.vips.first { $0.name == vip }?.holder
-      sources.reach[vip] = status.reach(of: vip, holder: holder)
+      sources[vip: vip]?.reach = status.reach(of: vip, holder: holder)
       sources.conditions += status.conditions(of: vip, holder: holder)
       if let holder { sources.conditions += status.probeConditions(of: vip, addresses: addresses, holder: holder) }
     }
     sources.conditions += status.sessionConditions
-    sources.bgpSessions = status.sessions
+    sources.shown.bgpSessions = status.sessions
   }
 
   nonisolated func addMetrics(to metrics: inout MetricsText, _ sources: APISources) {
-    guard let sessions = sources.bgpSessions?.filter({ $0.node == sources.node.text }) else { return }
-    let vips = sources.reach.filter { $0.value.kind == "bgp" }.sorted { $0.key < $1.key }
+    guard let sessions = sources.shown.bgpSessions?.filter({ $0.node == sources.node.text }) else { return }
+    let vips = sources.shown.reach.filter { $0.value.kind == "bgp" }.sorted { $0.key < $1.key }
     metrics.each("bgp_announced", .gauge, "1 while exactly the expected members announce the VIP.", vips) {
       [("vip", $0.key)]
     } _: {

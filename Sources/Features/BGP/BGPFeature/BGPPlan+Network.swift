@@ -29,7 +29,7 @@ extension BGPPlan {
 
   /// Linux 5.10 cannot set the tunnel's source, so the routes choose it. With several paths, that may be any uplink's address.
   func tunnelSources(among links: [NetworkLink]) -> [IPAddress] {
-    guard vips.contains(where: \.usesOffers) else { return [] }
+    guard vips.contains(where: { $0.handover == .offers }) else { return [] }
     let uplinks = Set(links.filter { $0.isUplink || $0.isAddressOnly }.map(\.index))
     let possible = ((try? NetlinkConnection().addresses()) ?? []).filter {
       !$0.isOurs && uplinks.contains($0.interface)

@@ -25,7 +25,7 @@ struct BGPPlan: Sendable {
 
   /// Nil on a node that announces nothing.
   init?(_ plan: SupervisorPlan, _ configuration: Configuration) {
-    vips = configuration.vips.filter { $0.bgp != nil }
+    vips = configuration.vips.with(.bgp)
     guard let section = configuration.bgp, let elector = plan.elector, !vips.isEmpty,
       elector.members.contains(where: { $0.name == plan.node && $0.role == .voter })
     else { return nil }
@@ -34,7 +34,7 @@ struct BGPPlan: Sendable {
     detectionTime = elector.heartbeat * Int64(elector.deadAfter)
     members = elector.members.flatMap(\.addresses)
     let binds = configuration.listeners.flatMap(\.bind)
-    let targets = vips.filter { !$0.servesAll }.flatMap { vip in
+    let targets = vips.filter { $0.servers != .all }.flatMap { vip in
       vip.addresses.map(\.address).map { address in
         let port = binds.first { $0.address.receives(at: address) }?.port ?? elector.group.port
         return (vip: vip.name, endpoint: Endpoint(address: address, port: port))

@@ -48,12 +48,12 @@ package struct BGPStatus {
     let isCovered = shared.contains(vip) && !members(vip, .announced, .partial).isEmpty
     return reports.compactMap { node, report in
       func failing(_ message: String, _ remedy: String?) -> Condition {
-        Condition(.degraded, .bgpFailing, .vip(vip), message, remedy: remedy, nodes: [node.text])
+        Condition(.bgpFailing, .vip(vip), message, remedy: remedy, nodes: [node.text])
       }
       let (export, problem) = (report.exports[vip], report.problem(of: vip))
       if node == holder, !isCovered, export == .missing || export == .pending && (isSuspect || problem != nil) {
         return Condition(
-          .critical, .bgpOutage, .vip(vip),
+          .bgpOutage, .vip(vip),
           "\(node) holds VIP \(vip), but does not announce it: \(problem ?? "its daemon does not export the route")",
           remedy: report.sessions.contains(where: \.isEstablished) ? Self.exportRemedy : nil, nodes: [node.text])
       }
@@ -87,7 +87,7 @@ package struct BGPStatus {
       let finding =
         isLost ? "the standbys no longer reach \(address)" : "no standby has reached \(address) through the routers"
       return Condition(
-        isLost ? .degraded : .warning, isLost ? .bgpFailing : .bgpUnverified, .vip(vip),
+        isLost ? .bgpFailing : .bgpUnverified, .vip(vip),
         "\(holder) announces VIP \(vip), but \(finding)",
         remedy: "check the routers' import filters and prefix limits, and the firewall of \(holder)",
         nodes: [holder.text])
@@ -98,13 +98,13 @@ package struct BGPStatus {
     let down = reports.flatMap { node, report in
       report.sessions.filter { !$0.isEstablished }.map {
         Condition(
-          .degraded, .bgpFailing, .node(node.text), "BGP session \($0.name) of \(node) is down: \($0.stateWithCause)")
+          .bgpFailing, .node(node.text), "BGP session \($0.name) of \(node) is down: \($0.stateWithCause)")
       }
     }
     let leaks = reports.compactMap { node, report in
       report.leak.map {
         Condition(
-          .degraded, .bgpFailing, .node(node.text),
+          .bgpFailing, .node(node.text),
           "\(node) announces \($0), which takes the traffic of the address beside the VIP",
           remedy: "deny that prefix in FRR's outbound policies on every voter, or remove `redistribute connected`")
       }
@@ -126,7 +126,7 @@ package struct BGPStatus {
   private func warning(_ sessions: [APIBGPSession], _ message: String, _ remedy: String) -> [Condition] {
     let nodes = Set(sessions.map(\.node)).sorted()
     let text = "BGP sessions of \(nodes.joined(separator: ", ")) \(message)"
-    return nodes.isEmpty ? [] : [Condition(.warning, .bgpSlow, .cluster, text, remedy: remedy, nodes: nodes)]
+    return nodes.isEmpty ? [] : [Condition(.bgpSlow, .cluster, text, remedy: remedy, nodes: nodes)]
   }
 
   package var sessions: [APIBGPSession] {

@@ -35,7 +35,7 @@ package struct CertificateComparison: Sendable {
       let best = counts.max(by: { ($0.value, $1.key) < ($1.value, $0.key) })
     else { return nil }
     return Condition(
-      .degraded, .certificatesDiffer, .certificates,
+      .certificatesDiffer, .certificates,
       "\(best.key) has certificates for more names than \(lacking.shortList), so HTTPS can fail when a VIP moves",
       remedy: "compare `afloat certificates` on these nodes, and run afloat apply on the one with the right files",
       nodes: lacking)

@@ -72,7 +72,7 @@ struct CertificateGaps: Sendable {
     guard !gaps.isEmpty else { return nil }
     let (nodes, names) = (gaps.keys.map(\.text).sorted(), Set(gaps.values.joined().map(\.name)).sorted())
     return Condition(
-      .degraded, .certificatesDiffer, .certificates,
+      .certificatesDiffer, .certificates,
       "the certificate of \(names.shortList) is missing, expired or unusable on \(nodes.shortList)",
       remedy: "run `afloat certificates` there, and copy the files from another member", nodes: nodes)
   }

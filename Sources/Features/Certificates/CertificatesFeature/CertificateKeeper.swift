@@ -32,7 +32,6 @@ final class CertificateKeeper: AgentPart {
     var sentEpoch: Int64 = 0
     var thumbprints: [String: String] = [:]
     var told: Set<CertificateFinding> = []
-    var bareListeners: Set<String> = []
     var isLookPlanned = false
     var automatic = AutomaticCertificate()
     lazy var loneSecret = SecureRandom.bytes(32)
@@ -46,6 +45,7 @@ final class CertificateKeeper: AgentPart {
   private let comparison = Mutex(CertificateComparison())
   private let gaps = Mutex(CertificateGaps())
   private let toldFacts: Mutex<[String: CheckFacts]> = Mutex([:])
+  private let missing: Mutex<MissingCertificates> = Mutex(MissingCertificates())
   private let renewals = Mutex<[String: Renewal]>([:])
   private let context: FeatureContext
 
@@ -97,6 +97,7 @@ final class CertificateKeeper: AgentPart {
     {
       cluster.peers.send(CertificateGaps.Message.certificateGaps(report), to: nil)
     }
+    tellObstacles()
     let facts: [String: CheckFacts] = gaps.withLock {
       $0.facts(plan.cluster.vips, listeners: plan.balancer?.listeners ?? [])
     }
@@ -110,7 +111,16 @@ final class CertificateKeeper: AgentPart {
     gaps.withLock { $0.receive(report, from: event.peer, now: Clock.monotonic) }
   }
 
-  func setLacking(acme: [String: [String]]) { context.controls.setLackingCertificates(acme) }
+  func setLacking(acme: [String: [String]]) { tellObstacles { $0.acmeNames = acme } }
+
+  private func tellObstacles(after change: (inout MissingCertificates) -> Void = { _ in }) {
+    missing.withLock { missing in
+      change(&missing)
+      if let plan = context.cluster?.plan, let facts = missing.news(plan) {
+        context.controls.setFacts(facts, from: .tlsFiles)
+      }
+    }
+  }
 
   func contribute(to sources: inout APISources) {
     let gap = gaps.withLock { $0.condition(node: context.plan.node) }
@@ -118,19 +128,16 @@ final class CertificateKeeper: AgentPart {
       sources.conditions.append(condition)
     }
     let view = view
-    (sources.certificates, sources.certificateSummaries) = (view.rows, view.summaries)
-    sources.conditions += view.reasons.map { Condition(.degraded, .certificateUnusable, .certificates, $0) }
+    sources.shown.certificates = view.summaries
+    sources.conditions += view.reasons.map { Condition(.certificateUnusable, .certificates, $0) }
     for (pool, outage) in (sources.view.balancer?.hostOutages ?? [:]).sorted(by: { $0.key < $1.key }) {
-      sources.conditions.append(Condition(.degraded, .certificateUnusable, .pool(pool), "pool \(pool): \(outage)"))
+      sources.conditions.append(Condition(.certificateUnusable, .pool(pool), "pool \(pool): \(outage)"))
     }
     sources.warn(.certificateWarning, .certificates, view.warnings)
-    sources.lostCertificateNames = lostNames.withLock { $0.messages(now: Clock.monotonic) }
-    sources.warn(
-      .certificateNameLost, .certificates,
-      Array(sources.lostCertificateNames.values.sorted().prefix(Self.maximumEvents)))
+    sources.warn(.certificateNameLost, .certificates, Array(namesLost.values.sorted().prefix(Self.maximumEvents)))
   }
 
-  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.certificates(sources.certificates) }
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.certificates(certificates) }
 
   private var view: CertificateView {
     var view = shown.withLock { $0 }
@@ -276,8 +283,7 @@ final class CertificateKeeper: AgentPart {
 
   private func show(_ work: inout Work) {
     let survey = work.plan.survey
-    if survey.bareListeners != work.bareListeners { context.controls.setBareListeners(survey.bareListeners) }
-    work.bareListeners = survey.bareListeners
+    tellObstacles { $0.bareListeners = survey.bareListeners }
     let new = survey.findings.filter { !work.told.contains($0) }
     work.told = Set(survey.findings)
     for (kind, findings) in Dictionary(grouping: new, by: \.kind).sorted(by: { $0.key < $1.key }) {
@@ -312,6 +318,7 @@ final class CertificateKeeper: AgentPart {
 
 extension CertificateKeeper: CertificateListing {
   var certificates: [APICertificate] { shown.withLock { $0.rows } }
+  var namesLost: [String: String] { lostNames.withLock { $0.messages(now: Clock.monotonic) } }
 }
 
 extension CertificateKeeper: TLSFileReader {

@@ -22,8 +22,7 @@ package struct ProbeTracker: Sendable {
     var confirmedAt: Instant?
   }
 
-  /// The VIP has no quorum.
-  package var isServedByStandbys = true
+  package var hasQuorum: Bool = false
   package private(set) var isOpen = false
   private let node: NodeName
   private var holding = Holding(holder: nil)
@@ -42,13 +41,13 @@ package struct ProbeTracker: Sendable {
   package init(node: NodeName) { self.node = node }
 
   /// With quorum a standby lacks the VIP's address, so no probe to that address reaches it.
-  private var standbysSeeProbes: Bool { isServedByStandbys || !isProbedAtVIP }
+  private var standbysSeeProbes: Bool { !hasQuorum || !isProbedAtVIP }
 
   /// Only a holder's first probe reveals whether standbys can see probes.
-  private var hasSeenNoProbe: Bool { !isServedByStandbys && probedAt == nil }
+  private var hasSeenNoProbe: Bool { hasQuorum && probedAt == nil }
 
   /// The other side of a partition has a holder too, and the load balancer would share the clients between both.
-  private var isCutOff: Bool { isServedByStandbys && holding.isOutnumbered && !holding.hasServers }
+  private var isCutOff: Bool { !hasQuorum && holding.isOutnumbered && !holding.hasServers }
 
   // MARK: Events
 
@@ -78,7 +77,7 @@ package struct ProbeTracker: Sendable {
     heldSince = next.holder == node ? heldSince ?? now : nil
     let confirmations = peers.values.compactMap(\.confirmedAt)
     let isReplaced = confirmations.contains { now - $0 >= Self.overlap }
-    isOpen = heldSince != nil || isOpen && isServedByStandbys && next.isHealthy && !isReplaced
+    isOpen = heldSince != nil || isOpen && !hasQuorum && next.isHealthy && !isReplaced
     if isCutOff { isOpen = false }
     if isOpen { openAt = now } else if !getsTraffic(now: now), !confirmations.isEmpty { openAt = nil }
     judge(isServed: !confirmations.isEmpty, now: now)

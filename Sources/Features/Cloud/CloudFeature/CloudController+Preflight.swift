@@ -19,7 +19,7 @@ extension CloudController {
       return await objection(toMoving: vips, to: node?.text).map { [Risk(.successorCutOff, $0)] } ?? []
     case .configuration(let change):
       let added: [VIPConfiguration] = change.probedVIPs.filter { vip in
-        vip.reach != nil
+        vip.announcement == .cloud
           && !change.knownVIPs.contains { $0.reach == vip.reach && Set(vip.addresses).isSubset(of: $0.addresses) }
       }
       return added.isEmpty ? [] : await risks(ofAdding: added, change.after.cloud)
@@ -30,7 +30,7 @@ extension CloudController {
   /// With quorum the holder stops serving at once, so its successor has to reach the API.
   private func objection(toMoving vips: [String], to node: String?) async -> String? {
     let exclusive = plan.cluster.vips.filter {
-      vips.contains($0.name) && $0.reach != nil && $0.reach?.probePort == nil && !$0.isServedByStandbys
+      vips.contains($0.name) && $0.announcement == .cloud && $0.reach?.probePort == nil && $0.servers != .standbys
     }
     guard !exclusive.isEmpty else { return nil }
     let start = Clock.monotonic

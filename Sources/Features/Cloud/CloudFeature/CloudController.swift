@@ -10,6 +10,7 @@ internal import Logging
 internal import Primitives
 internal import ServiceLifecycle
 internal import Settings
+internal import Synchronization
 
 actor CloudController: AgentPart, ClusterReading {
   enum Message: Codable {
@@ -42,6 +43,8 @@ actor CloudController: AgentPart, ClusterReading {
   /// Exists while a write may still take effect, so that the agent's next run knows.
   private let marker: String
   private var isMarked: Bool
+  /// As of the last status.
+  private nonisolated let requestCount: Atomic<Int> = Atomic(0)
 
   init(_ cluster: Cluster, _ context: FeatureContext) {
     (self.cluster, self.context, marker) = (cluster, context, context.runDirectory + "/cloud.writing")
@@ -65,11 +68,11 @@ actor CloudController: AgentPart, ClusterReading {
 
   private func cancelHarmfulDrain(_ drains: any DrainControl) {
     stranded = stranded.filter { states[$0.key] != nil }
-    for vip in plan.cluster.vips where vip.reach != nil && !isStopping {
+    for vip in plan.cluster.vips where vip.announcement == .cloud && !isStopping {
       let (node, holder) = (plan.node, cluster.holding(of: vip.name).holder.flatMap { heard[$0]?.reports[vip.name] })
       guard let own = states[vip.name]?.report,
         let error = stranded[vip.name, default: StrandedVIP()].follow(
-          own: own, holder: holder, node: node, servesOn: vip.isServedByStandbys,
+          own: own, holder: holder, node: node, servesOn: vip.servers == .standbys,
           isProbed: vip.reach?.probePort != nil, now: Clock.monotonic)
       else { continue }
       let cause = "the drain of \(node) is cancelled, because the new holder cannot move the VIP: \(error)"
@@ -91,14 +94,13 @@ actor CloudController: AgentPart, ClusterReading {
   func prepareStop() async -> Bool {
     guard !states.isEmpty else { return true }
     isStopping = true
+    controls.setDraining(true, for: .stop)
     let start = Clock.monotonic
     var lastTrafficAt = namedAt
     while case let now = Clock.monotonic, now < start + Self.longestStop {
-      // A change of any operator's drain resets this.
-      controls.setDraining(true)
       advance()
       let waits = plan.cluster.vips.contains { vip in
-        guard vip.isServedByStandbys, let state = states[vip.name],
+        guard vip.servers == .standbys, let state = states[vip.name],
           state.getsTraffic || state.hasOpenWrite || state.report.heldFor != nil
         else { return false }
         // A member whose calls fail counts too, since it takes the VIP as a last resort.
@@ -111,7 +113,7 @@ actor CloudController: AgentPart, ClusterReading {
       if waits { lastTrafficAt = now }
       // The cloud's network may lag behind its API.
       let isHandedOver = plan.cluster.vips.contains {
-        $0.isServedByStandbys && $0.reach?.probePort == nil
+        $0.servers == .standbys && $0.reach?.probePort == nil
           && ![nil, plan.node].contains(cluster.holding(of: $0.name).holder)
       }
       let lag = isHandedOver ? CloudTiming.departure : Self.handoverTime
@@ -170,15 +172,12 @@ actor CloudController: AgentPart, ClusterReading {
     drivers.watchCredentials(now: now)
     let isLeaving = isStopping || intents.drain(of: plan.node) != nil
     states = all.reduce(into: [:]) { $0.merge($1.advance(cluster.holding, isLeaving: isLeaving, now: now)) { $1 } }
-    for vip in plan.cluster.vips where vip.isServedByStandbys && vip.reach?.probePort == nil {
+    for vip in plan.cluster.vips where vip.servers == .standbys && vip.reach?.probePort == nil {
       if states[vip.name]?.getsTraffic == true { namedAt = now }
     }
     let problems = states.compactMapValues(\.problem)
     if exchange(&toldProblems, with: problems) != problems {
-      // A service's VIP stays with its leader, so the service acts on the problem instead.
-      cluster.update { $0.unroutableVIPs["cloud"] = Set(problems.keys) }
-      context.controls.setReachProblems(
-        problems.filter { problem in !plan.services.contains { $0.vip == problem.key } }, of: "cloud")
+      controls.setFacts(problems.mapValues(CheckFacts.init), from: .cloud)
     }
     mark(states.values.contains(where: \.hasOpenWrite))
     let reports = states.mapValues(\.report)
@@ -200,7 +199,7 @@ actor CloudController: AgentPart, ClusterReading {
   private func endKeepAlive(isLeaving: Bool) {
     let vips = plan.cluster.vips
     let addresses = vips.flatMap { vip -> [IPAddress] in
-      guard vip.isServedByStandbys, let state = states[vip.name], state.report.heldFor == nil,
+      guard vip.servers == .standbys, let state = states[vip.name], state.report.heldFor == nil,
         state.getsTraffic || isLeaving
       else { return [] }
       guard vip.isTranslated(by: context.board.configuration.cloud) else { return vip.addresses.map(\.address) }
@@ -222,14 +221,14 @@ actor CloudController: AgentPart, ClusterReading {
       let status = ReachStatus(
         vip, reach, node: plan.node, holder: cluster.holding(of: vip.name).holder,
         reports: reports(of: vip.name).mapValues(\.report), dead: dead)
-      sources.reach[vip.name] = status.shown
+      sources[vip: vip.name]?.reach = status.shown
       sources.conditions += status.conditions
     }
-    sources.reachRequestCount = drivers.requestCount
+    requestCount.store(drivers.requestCount, ordering: .relaxed)
   }
 
   nonisolated func addMetrics(to metrics: inout MetricsText, _ sources: APISources) {
-    let vips = sources.reach.filter { $0.value.kind != "bgp" }.sorted { $0.key < $1.key }
+    let vips = sources.shown.reach.filter { $0.value.kind != "bgp" }.sorted { $0.key < $1.key }
     guard !vips.isEmpty else { return }
     metrics.each("cloud_confirmed", .gauge, "1 while the cloud sends the VIP's traffic to its holder.", vips) {
       [("vip", $0.key)]
@@ -237,7 +236,8 @@ actor CloudController: AgentPart, ClusterReading {
       $0.value.confirmed ? 1 : 0
     }
     metrics.one(
-      "cloud_requests_total", .counter, "This node's requests to the cloud.", [], "\(sources.reachRequestCount)")
+      "cloud_requests_total", .counter, "This node's requests to the cloud.", [],
+      "\(requestCount.load(ordering: .relaxed))")
   }
 }
 

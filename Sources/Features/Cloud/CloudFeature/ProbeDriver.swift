@@ -28,7 +28,7 @@ final class ProbeDriver: ReachDriver {
       (state.vip, state.endpoints, state.addresses) = (vip.name, endpoints, Set(vip.addresses.map(\.address)))
       state.members = state.addresses.union(members.flatMap(\.addresses))
       state.ports = state.ports.filter { endpoints.contains($0.key) }
-      state.tracker.isServedByStandbys = vip.isServedByStandbys
+      state.tracker.hasQuorum = vip.servers == .leaseHolder
       state.tracker.retry()
     }
   }

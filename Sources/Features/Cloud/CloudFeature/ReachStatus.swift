@@ -52,12 +52,12 @@ package struct ReachStatus {
       let nodes = errors.filter { $0.value == error }.keys.map(\.text).sorted()
       let verb = reach.probePort == nil ? "move" : "serve"
       let message = "\(nodes.joined(separator: ", ")) cannot \(verb) VIP \(vip.name) in the cloud: \(error)"
-      found.append(Condition(.degraded, .cloudFailing, .vip(vip.name), message, nodes: nodes))
+      found.append(Condition(.cloudFailing, .vip(vip.name), message, nodes: nodes))
     }
     if let holder, ofHolder?.isContested == true {
       found.append(
         Condition(
-          .degraded, .cloudContested, .vip(vip.name),
+          .cloudContested, .vip(vip.name),
           "something keeps moving VIP \(vip.name) away from \(holder) in the cloud",
           remedy: "stop the other tool that manages the address, or restore the heartbeats between the members"))
     }
@@ -68,34 +68,34 @@ package struct ReachStatus {
     let subject = Condition.Subject.vip(vip.name)
     if isConfirmed {
       guard let ofHolder, ofHolder.dropsTraffic else { return nil }
-      return Condition(.critical, .cloudOutage, subject, "\(summary), but \(ofHolder.error ?? "drops its traffic")")
+      return Condition(.cloudOutage, subject, "\(summary), but \(ofHolder.error ?? "drops its traffic")")
     }
     guard let placement else {
-      guard let error = ofHolder?.error, !dead.isEmpty || !vip.isServedByStandbys else {
-        return Condition(.degraded, .cloudMoving, subject, summary)
+      guard let error = ofHolder?.error, !dead.isEmpty || vip.servers != .standbys else {
+        return Condition(.cloudMoving, subject, summary)
       }
-      return Condition(.critical, .cloudOutage, subject, "\(summary), so its clients may not be served: \(error)")
+      return Condition(.cloudOutage, subject, "\(summary), so its clients may not be served: \(error)")
     }
     let isInTime = ofHolder.map { $0.error == nil && $0.heldFor ?? .zero < Self.moveTime } ?? false
     if let port = reach.probePort {
-      if isInTime { return Condition(.degraded, .cloudMoving, subject, summary + " yet") }
+      if isInTime { return Condition(.cloudMoving, subject, summary + " yet") }
       return Condition(
-        .critical, .cloudOutage, subject, summary, remedy: "check its health probe, and allow TCP port \(port)")
+        .cloudOutage, subject, summary, remedy: "check its health probe, and allow TCP port \(port)")
     }
     let text = "\(summary), not at the holder \(holder)"
     let others = placement.members.subtracting([holder])
     let isLost = others.contains {
-      dead.contains($0) || reports[$0]?.dropsTraffic == true || !vip.isServedByStandbys
+      dead.contains($0) || reports[$0]?.dropsTraffic == true || vip.servers != .standbys
         || !(reports[$0]?.isHealthy ?? isInTime)
     }
     let isAstray = placement.hasGaps || !placement.strangers.isEmpty
     // A holder that replaces a failing one continues its outage.
     if isLost || isAstray && (!isInTime || reports.values.contains { $0.error != nil }) {
       let cause = ofHolder?.error.map { ": \($0)" } ?? ""
-      return Condition(.critical, .cloudOutage, subject, "\(text), so its clients are not served\(cause)")
+      return Condition(.cloudOutage, subject, "\(text), so its clients are not served\(cause)")
     }
     return Condition(
-      isInTime && !isAstray ? .warning : .degraded, .cloudMoving, subject, text + (isInTime ? " yet" : ""))
+      as: isInTime && !isAstray ? .warning : .degraded, .cloudMoving, subject, text + (isInTime ? " yet" : ""))
   }
 }
 

@@ -5,6 +5,7 @@ internal import AgentKit
 internal import Control
 internal import Direct
 internal import Dispatch
+internal import Fitness
 internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
@@ -42,7 +43,12 @@ struct DirectInbox {
   var toAsk: Set<NodeName> = []
 }
 
-final class DirectController: AgentPart {
+final class PublishedFlows: FlowCounting, AgentPart {
+  let figures: Mutex<DirectFigures> = Mutex(DirectFigures())
+  var counts: DirectFigures { figures.withLock { $0 } }
+}
+
+final class DirectController: AgentPart, ClusterReading {
   private static let conditionsLast = TimeSpan.seconds(5)
   /// For a heartbeat, the other electors' next status, and their agents' next step.
   private static let leavingTime = Duration.milliseconds(1_500)
@@ -51,7 +57,8 @@ final class DirectController: AgentPart {
   private static let hearingTime = TimeSpan.seconds(1)
   private static let warmingTime = TimeSpan.seconds(8)
 
-  private let cluster: Cluster
+  let cluster: Cluster
+  let published: PublishedFlows = PublishedFlows()
   private let heard = Mutex<[NodeName: (conditions: [Condition], at: Instant)]>([:])
   private let queue = DispatchQueue(label: "direct")
   private let worker: Mutex<DirectWorker>
@@ -62,7 +69,7 @@ final class DirectController: AgentPart {
 
   init(_ cluster: Cluster, _ context: FeatureContext) {
     self.cluster = cluster
-    worker = Mutex(DirectWorker(cluster, context))
+    worker = Mutex(DirectWorker(cluster, context, published))
   }
 
   var outlastsChildren: Bool { true }
@@ -95,13 +102,13 @@ final class DirectController: AgentPart {
 
   /// In a rolling restart, the previous voter still waits for its first checks.
   private func awaitSuccessor() async {
-    let (began, node, vips) = (Clock.monotonic, cluster.plan.node, status.withLock { $0?.vips } ?? [])
-    let others = cluster.plan.cluster.members.filter { $0.role == .voter && $0.name != node }.map(\.name)
-    while !others.isEmpty, let elector = cluster.controls.view.elector {
-      let isNeeded = elector.vips.contains { vip in
-        vips.contains(vip.name) && vip.holder == node && vip.eligible.allSatisfy { $0 == node }
+    let (began, names): (Instant, [String]) = (Clock.monotonic, status.withLock { $0?.vips } ?? [])
+    while plan.cluster.members.count(where: { $0.role == .voter }) > 1 {
+      let held: [Placement] = plan.cluster.vips.filter { names.contains($0.name) }.map(placement).filter {
+        $0.holder == plan.node
       }
-      let hasCandidate = elector.members.contains { others.contains($0.name) && $0.state != .dead && !$0.draining }
+      let isNeeded: Bool = held.contains { $0.standbys.isEmpty }
+      let hasCandidate: Bool = held.contains(where: \.mayGetStandby)
       let limit = hasCandidate ? Self.warmingTime : Self.hearingTime
       guard isNeeded, Clock.monotonic - began < limit, (try? await Task.sleep(for: tick)) != nil else { return }
     }
@@ -112,7 +119,7 @@ final class DirectController: AgentPart {
     await awaitSuccessor()
     let servers = status.withLock { $0 }?.tables.values.flatMap(\.servers.values) ?? []
     if servers.contains(where: { $0.path == .member(cluster.plan.node) }) {
-      cluster.controls.setDraining(true)
+      cluster.controls.setDraining(true, for: .stop)
       try? await Task.sleep(for: Self.leavingTime)
     }
     await stop()

@@ -9,7 +9,7 @@ package enum DirectFeature: Feature {
       let controller = DirectController(cluster, context)
       // The elector has not started yet, so this node is ineligible from its first heartbeat.
       await controller.advance()
-      return [controller]
+      return [controller, controller.published]
     }
   }
 }

@@ -37,7 +37,7 @@ struct DirectObserver {
       return probed
     }
     // With BGP, the voters may be on different links, and their routers report a smaller MTU to the clients.
-    mtus = vips.filter(\.usesARP).reduce(into: [:]) { mtus, vip in
+    mtus = vips.with(.arp).reduce(into: [:]) { mtus, vip in
       mtus[vip.name] = all.first { $0.name == vip.interface }?.mtu
     }
   }
@@ -70,7 +70,7 @@ struct DirectObserver {
     func add(
       _ code: Condition.Code, _ subject: Condition.Subject, _ message: String, _ remedy: String,
       severity: Condition.Severity = .degraded
-    ) { all.append(Condition(severity, code, subject, "\(node) \(message)", remedy: remedy, nodes: [node])) }
+    ) { all.append(Condition(as: severity, code, subject, "\(node) \(message)", remedy: remedy, nodes: [node])) }
     let sameMTU = "give all voters and servers the same MTU"
     var down: [String: [String]] = [:]
     for difference in differences {

@@ -77,7 +77,7 @@ struct DirectStatus {
       let isHeld = view.elector?.vips.first { $0.name == vip }?.role == .holder
       all.append(
         Condition(
-          isHeld ? .critical : .degraded, .directFailing, .vip(vip),
+          as: isHeld ? .critical : .degraded, .directFailing, .vip(vip),
           "\(node) cannot serve the direct listeners of VIP \(vip): \(cause)", remedy: "run afloat doctor on \(node)",
           nodes: [node]))
     }
@@ -86,7 +86,7 @@ struct DirectStatus {
         lagging == .urgent ? "a failover would break some" : "idle ones may break if servers change after a failover"
       all.append(
         Condition(
-          lagging == .urgent ? .degraded : .warning, .directPinsLagging, .node(node),
+          as: lagging == .urgent ? .degraded : .warning, .directPinsLagging, .node(node),
           "\(node) cannot copy its direct flows to the other voters fast enough: \(risk)",
           remedy: "use session: none for UDP without state, or spread the listeners over more VIPs", nodes: [node]))
     }
@@ -95,7 +95,7 @@ struct DirectStatus {
       let names = servers.map { "\(pool)/\($0)" }.sorted().shortList
       all.append(
         Condition(
-          .degraded, .directServerSilent, .pool(pool),
+          .directServerSilent, .pool(pool),
           "\(node) passes new connections to \(names), but none gets established: the VIP may be missing there",
           remedy: "run the commands from afloat direct setup on the server, and check that it listens at the VIP",
           nodes: [node]))
@@ -112,7 +112,7 @@ struct DirectStatus {
     }
     return causes.sorted { $0.text < $1.text }.map {
       Condition(
-        isOut ? .critical : .degraded, .directServerUnusable, .pool(pool),
+        as: isOut ? .critical : .degraded, .directServerUnusable, .pool(pool),
         "\(node) cannot pass packets to \($0.names): \($0.text.cause)", remedy: $0.text.remedy, nodes: [node])
     }
   }

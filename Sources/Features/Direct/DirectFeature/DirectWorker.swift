@@ -8,6 +8,7 @@ internal import Fitness
 internal import Kernel
 internal import Primitives
 internal import Settings
+internal import Synchronization
 
 struct DirectWorker: ClusterReading {
   private static let scanInterval = TimeSpan.milliseconds(500)
@@ -18,6 +19,7 @@ struct DirectWorker: ClusterReading {
   private static let gracePeriod = TimeSpan.seconds(3)
 
   let cluster: Cluster
+  private let published: PublishedFlows
   private let children: any ChildControls
   private var listeners: [DirectListener] = []
   private var pools: [PoolConfiguration] = []
@@ -57,8 +59,8 @@ struct DirectWorker: ClusterReading {
   private var isWatched = false
   private var status = DirectStatus()
 
-  init(_ cluster: Cluster, _ context: FeatureContext) {
-    (self.cluster, children) = (cluster, context.controls)
+  init(_ cluster: Cluster, _ context: FeatureContext, _ published: PublishedFlows) {
+    (self.cluster, children, self.published) = (cluster, context.controls, published)
     layout = DirectLayout(cluster: cluster.plan.cluster.clusterName)
     configure(context.board.configuration)
   }
@@ -154,21 +156,21 @@ struct DirectWorker: ClusterReading {
       paths.untried = otherVoters.subtracting(elector.steering?.reached ?? [])
       paths.leaving = Set(elector.members.filter(\.draining).map(\.name)).union(draining)
       paths.stopped = dead.intersection(paths.leaving)
-      paths.withoutShare = votersWithoutShare(elector)
+      paths.withoutShare = votersWithoutShare()
     }
     paths.expected = absences.advance(paths, now: now)
   }
 
-  /// The balancer's state does not count, because a voter's server goes on while its agent restarts.
-  private func votersWithoutShare(_ elector: ElectorStatus) -> [String: Set<NodeName>] {
+  /// A member that cannot hold a VIP has no share of it, unless no member can. A voter's server goes on while its agent restarts.
+  private func votersWithoutShare() -> [String: Set<NodeName>] {
     var byPool: [String: Set<NodeName>] = [:]
     for vip in vips {
-      guard let status: VIPStatus = elector.vips.first(where: { $0.name == vip.name }) else { continue }
-      let outside: Checks = Checks(
-        vip.requires.indices.filter { vip.requires[$0].kind.isOutside }.map(Checks.requirement))
-      let failing: [NodeName] = elector.grades(for: status).filter { _, grades in
-        grades.isBeaten || !grades.bad.isDisjoint(with: outside) && !(grades.isAvailable && status.eligible.isEmpty)
-      }.map(\.member)
+      let all: [Contender] = placement(of: vip).contenders
+      let isNeeded: Bool = all.allSatisfy { $0.reason != nil }
+      let failing: [NodeName] = all.filter { one in
+        if one.grades.isBeaten || one.reason == .ineligible && one.isGraded && !isNeeded { return true }
+        return !one.grades.bad.isDisjoint(with: vip.outsideChecks) && !(one.grades.isAvailable && isNeeded)
+      }.map(\.name)
       for listener in listeners
       where listener.bind.contains(where: { vip.addresses.map(\.address).contains($0.endpoint.address) }) {
         byPool[listener.pool, default: []].formUnion(failing)
@@ -179,7 +181,7 @@ struct DirectWorker: ClusterReading {
 
   private mutating func awaitServers(_ heard: [String: Set<String>], now: Instant) {
     awaited.advance(heard: heard.filter { poolNames(of: listeners).contains($0.key) }, now: now)
-    cluster.update { [names = awaited.names] in $0.awaitedServers = names }
+    published.figures.withLock { [names = awaited.names] in $0.awaitedServers = names }
     if !awaited.areAll(in: states) { cluster.refillPools() }
   }
 
@@ -193,7 +195,7 @@ struct DirectWorker: ClusterReading {
     maps?.sources = sources
     let ethernet = Set(links.filter { $0.hardwareAddress != 0 }.map(\.index))
     var networks: [(prefix: AddressPrefix, link: UInt32)] = []
-    for vip in vips where vip.usesARP {
+    for vip in vips where vip.announcement == .arp {
       for link in links where link.name == vip.interface { networks += vip.addresses.map { ($0, link.index) } }
     }
     let own = addresses.filter { !$0.isOurs && !$0.prefix.address.isLinkLocal && !$0.prefix.address.isLoopback }
@@ -215,7 +217,7 @@ struct DirectWorker: ClusterReading {
     let believed = seen.map { checks.filter($0, of: pools, isAlone: isAlone, now: now) }
     states.follow(believed, named: names, now: now)
     paths.names.follow(states, now: now)
-    let tunnelled = Set(vips.filter(\.isOnEveryVoter).flatMap { $0.addresses.map(\.address) })
+    let tunnelled = Set(vips.filter(\.servers.areSteered).flatMap { $0.addresses.map(\.address) })
     paths.probed = observer.probe(listeners, pools: pools, layout: layout, states: states, now: now)
     layout.isStarting = warmUp.phase != .done
     layout.update(listeners, pools: pools, tunnelled: tunnelled, states: states, paths: paths)
@@ -261,7 +263,9 @@ struct DirectWorker: ClusterReading {
     tellDrains(result.flows)
     counter.scan(pins, of: listeners, layout: layout, states: states, now: now)
     status.show(counter)
-    cluster.update { [figures = status.figures] in $0.directFigures = figures }
+    published.figures.withLock { [new = status.figures] in
+      ($0.listeners, $0.live, $0.totals) = (new.listeners, new.live, new.totals)
+    }
     status.silent = handshakes.scan(pins, layout: layout, now: now)
     (status.flows, status.counters) = (result.flows, maps.counters)
     status.pins = [false, true].map { isUDP in
@@ -309,7 +313,7 @@ struct DirectWorker: ClusterReading {
     for (pool, servers) in unproven {
       for server in servers where flows[pool]?[server] == nil { flows[pool, default: [:]][server] = 1 }
     }
-    cluster.update { [flows] in $0.directFlows = flows }
+    published.figures.withLock { [flows] in $0.flows = flows }
   }
 
   private func send(_ pins: [(flow: Flow, pin: Pin)], to members: Set<NodeName>) {
@@ -323,14 +327,14 @@ struct DirectWorker: ClusterReading {
   /// A hung agent's tables go stale, so the elector gives these VIPs away once the pulses stop.
   /// It watches only one list, and the VIPs of a cloud have priority.
   private mutating func pulse(_ names: [String]) {
-    guard plan.cluster.vips.allSatisfy({ $0.reach == nil }) else { return }
+    guard plan.cluster.vips.allSatisfy({ $0.announcement != .cloud }) else { return }
     isWatched = !names.isEmpty
     children.pulse(cloudVIPs: names)
   }
 
   private mutating func watchIsolation(_ view: NodeView, dead: Set<NodeName>, now: Instant) {
     var holders: [String: IsolationWatch.Holder] = [:]
-    let names = Set(vips.filter(\.usesARP).map(\.name))
+    let names = Set(vips.with(.arp).map(\.name))
     for vip in view.elector?.vips ?? [] where names.contains(vip.name) {
       holders[vip.name] =
         vip.role == .holder ? .thisNode : vip.holder == nil || vip.holder == plan.node ? .nobody : .another
@@ -367,7 +371,9 @@ struct DirectWorker: ClusterReading {
     for vip in isolation.vips where problems[vip] == nil {
       problems[vip] = "it lost contact with the other voters, and may lack their flows"
     }
-    if exchange(&toldProblems, with: problems) != problems { children.setReachProblems(problems, of: "direct") }
+    if exchange(&toldProblems, with: problems) != problems {
+      children.setFacts(problems.mapValues(CheckFacts.init), from: .flows)
+    }
   }
 
   private mutating func tellFacts(lostPools pools: Set<String>) {

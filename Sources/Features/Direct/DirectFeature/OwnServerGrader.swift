@@ -88,7 +88,7 @@ struct OwnServerGrader {
     if causes.isEmpty { return [] }
     return [
       Condition(
-        .degraded, .directServerSilent, .node(node), "on \(node), \(causes.shortList)",
+        .directServerSilent, .node(node), "on \(node), \(causes.shortList)",
         remedy: "bind the program to the VIP too; Unbound needs `interface-automatic: yes`", nodes: [node])
     ]
   }

@@ -61,7 +61,7 @@ struct PathSurvey {
         let route: DefaultRoute? = DefaultRoute(from: address, netlink)
         guard
           let found: Link = interfaces.first(where: {
-            vip.bgp == nil ? $0.device.name == vip.interface : $0.device.index == route?.interface
+            vip.announcement != .bgp ? $0.device.name == vip.interface : $0.device.index == route?.interface
           })
         else { continue }
         var link: Link = links[found.device.index] ?? found
@@ -96,7 +96,7 @@ struct PathSurvey {
     -> Bool
   {
     let isProxied: Bool = plan.balancer?.listeners.contains { $0.receives(at: vip) } ?? false
-    return vip.bgp == nil && (isProxied || vip.isOnEveryVoter || vip.steering?.hasDirectListeners != true)
-      && (!vip.usesARP || link.contains(address))
+    return vip.announcement != .bgp && (isProxied || vip.servers.areSteered || vip.steering?.hasDirectListeners != true)
+      && (vip.announcement != .arp || link.contains(address))
   }
 }

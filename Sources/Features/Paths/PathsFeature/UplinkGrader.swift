@@ -22,11 +22,13 @@ struct UplinkGrader: Sendable {
         if let hasPassed { history.record(hasPassed, isExpected: isExpected) }
         histories[vip.name, default: [:]][check] = history
       }
-      if let networks, vip.usesARP, let network: Int = plan.cluster.interfaces.firstIndex(of: vip.interface) {
+      if let networks, vip.announcement == .arp,
+        let network: Int = plan.cluster.interfaces.firstIndex(of: vip.interface)
+      {
         // A dead link stays so until a heartbeat arrives on it, even if its witnesses stop.
         record(.link, networks.works(network) ? true : networks.isSilent(network) ? false : nil)
       }
-      for family: IPAddress.Family in [.v4, .v6] where vip.servesAll || vip.bgp != nil {
+      for family: IPAddress.Family in [.v4, .v6] where vip.servers == .all || vip.announcement == .bgp {
         guard let address: IPAddress = vip.addresses.first(where: { $0.address.family == family })?.address else {
           continue
         }

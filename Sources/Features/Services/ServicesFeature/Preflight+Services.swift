@@ -10,7 +10,7 @@ extension Preflight {
       self.init(
         steps: ["\(name) starts from the data on \(from)"],
         warnings: order.acceptLoss == true ? ["acknowledged writes that \(from) lacks will be lost"] : [])
-    } else if sources.services.contains(where: { $0.name == name && $0.paused }) == isPaused {
+    } else if sources.shown.services.contains(where: { $0.name == name && $0.paused }) == isPaused {
       self.init(steps: ["nothing changes: \(name) is \(isPaused ? "paused already" : "not paused")"])
     } else if isPaused {
       self.init(

@@ -27,7 +27,7 @@ extension ServiceCoordinator {
     }
     let leader: NodeName? = try leader(handingOver: name, to: target)
     var risks: [Risk?] = [leader.map { _ in Risk(.connectionsReset, "clients of \(name) will have to reconnect") }]
-    if let vip: String = service.vip, leader != nil, sources.reach[vip]?.confirmed == true {
+    if let vip: String = service.vip, leader != nil, sources.shown.reach[vip]?.confirmed == true {
       let failing: Condition? = sources.conditions.first {
         [.cloudFailing, .bgpFailing].contains($0.code) && $0.subject == .vip(vip) && $0.nodes.contains(target.text)
       }
@@ -35,9 +35,9 @@ extension ServiceCoordinator {
     }
     risks.append(reach(of: name)?.risk(ofMoving: name, from: leader, to: target.text))
     risks.append(outage(of: name, afterMoveTo: target.text).map { Risk(.siteWorse, $0) })
-    var lacks: [String] = sources.services.first { $0.name == name }?.slotsLost(byMoveTo: target.text) ?? []
+    var lacks: [String] = sources.shown.services.first { $0.name == name }?.slotsLost(byMoveTo: target.text) ?? []
     let site: String? = plan.cluster.members.first { $0.name == target }?.site
-    lacks += (sources.dns?.names ?? []).filter { $0.follows == name }.compactMap { one in
+    lacks += (sources.shown.dns?.names ?? []).filter { $0.follows == name }.compactMap { one in
       one.candidates.first { $0.site == site }.flatMap(one.trouble)
     }.prefix(1)
     if site != nil,

@@ -120,7 +120,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   func step(_ step: inout ClusterStep) {
     act(on: step.intents)
     guard !plan.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
-    let unroutable = Set(cluster.state.unroutableVIPs.values.joined())
+    let unroutable = controls.view.obstructedVIPs
     services.setUnroutable(
       Set(plan.services.filter { $0.vip.map(unroutable.contains) == true || hasBetterStandby($0) }.map(\.name)))
     // A stopping balancer makes this site look unhealthy, which must not begin a late handover.
@@ -162,7 +162,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
         guard let cause = ServicePools.override(on: member.name, of: service, in: plan.balancer?.pools ?? [], intents)
         else { continue }
         sources.conditions.append(
-          Condition(.degraded, .serviceMemberProblem, .service(service), "service \(service): \(cause)"))
+          Condition(.serviceMemberProblem, .service(service), "service \(service): \(cause)"))
       }
     }
   }

@@ -36,7 +36,7 @@ extension ServiceRoutes {
         "`\(request.command.rawValue)` is for PostgreSQL services, but \(name) is of kind \(configured.kind.rawValue)")
     }
     let (sources, views) = (await agent.sources(), views)
-    let service = sources.services.first { $0.name == name }
+    let service = sources.shown.services.first { $0.name == name }
     let databases = service?.members.filter { $0.role != "witness" } ?? []
     guard let service, let member = databases.first(where: { $0.name == node }) else {
       throw Refusal(

@@ -18,7 +18,7 @@ struct ServiceRoutes: AgentPart {
   let board: ConfigurationBoard
 
   func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
-    table.get(Endpoints.services) { _ in await agent.sources().services }
+    table.get(Endpoints.services) { _ in await agent.sources().shown.services }
     table.post(
       Endpoints.pause, { request, _ in try await pause(request) },
       preflight: { try await preflight($0, isPaused: true, agent) })
@@ -31,7 +31,7 @@ struct ServiceRoutes: AgentPart {
   }
 
   func contribute(to sources: inout APISources) { ServiceSurvey.add(views, to: &sources) }
-  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.services(sources.services) }
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.services(sources.shown.services) }
 
   var views: ServiceViews { coordinator?.views ?? ServiceViews() }
 

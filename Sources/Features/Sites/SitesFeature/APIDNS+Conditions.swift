@@ -4,34 +4,34 @@ internal import APIModel
 
 extension APIDNS {
   var conditions: [Condition] {
-    var found = neededMove.map { [Condition(.critical, .nameNeedsMove, .dns, $0)] } ?? []
-    found += names.compactMap { name in name.conflict.map { Condition(.critical, .nameConflict, .name(name.name), $0) }
+    var found = neededMove.map { [Condition(.nameNeedsMove, .dns, $0)] } ?? []
+    found += names.compactMap { name in name.conflict.map { Condition(.nameConflict, .name(name.name), $0) }
     }
-    found += names.compactMap { name in name.outage.map { Condition(.critical, .nameOutage, .name(name.name), $0) } }
+    found += names.compactMap { name in name.outage.map { Condition(.nameOutage, .name(name.name), $0) } }
     if let failure = updates?.failure {
       found.append(
-        Condition(isStandby || updates?.pending == 0 ? .degraded : .critical, .dnsUpdateFailing, .dns, failure))
+        Condition(as: isStandby || updates?.pending == 0 ? .degraded : .critical, .dnsUpdateFailing, .dns, failure))
     }
-    found += (recordProblems ?? []).map { Condition(.degraded, .dnsRecordsUnreliable, .dns, $0) }
+    found += (recordProblems ?? []).map { Condition(.dnsRecordsUnreliable, .dns, $0) }
     for site in sites {
       if let warning = site.addressWarning {
-        found.append(Condition(.degraded, .siteAddressUnconfirmed, .site(site.name), warning))
+        found.append(Condition(.siteAddressUnconfirmed, .site(site.name), warning))
       }
-      if let problem = site.problem { found.append(Condition(.degraded, .siteUnhealthy, .site(site.name), problem)) }
+      if let problem = site.problem { found.append(Condition(.siteUnhealthy, .site(site.name), problem)) }
       if let absence = site.absence {
-        found.append(Condition(.degraded, .siteUnreachable, .site(site.name), absence))
+        found.append(Condition(.siteUnreachable, .site(site.name), absence))
       } else if let fault = site.fault {
-        found.append(Condition(.degraded, .siteDiffers, .site(site.name), "\(site.title): \(fault)"))
+        found.append(Condition(.siteDiffers, .site(site.name), "\(site.title): \(fault)"))
       }
     }
     for name in names where name.outage == nil {
       found += name.candidates.compactMap { candidate in
-        name.trouble(of: candidate).map { Condition(.degraded, .siteUnhealthy, .site(candidate.site), $0) }
+        name.trouble(of: candidate).map { Condition(.siteUnhealthy, .site(candidate.site), $0) }
       }
       guard name.state == .waiting else { continue }
       found.append(
         Condition(
-          .degraded, .nameWaiting, .name(name.name), "\(name.fullName) is waiting for an active site: \(name.reason)"))
+          .nameWaiting, .name(name.name), "\(name.fullName) is waiting for an active site: \(name.reason)"))
     }
     return Self.folding(found)
   }

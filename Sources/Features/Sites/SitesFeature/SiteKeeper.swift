@@ -148,16 +148,16 @@ final class SiteKeeper: AgentPart {
   }
 
   func contribute(to sources: inout APISources) {
-    sources.dns = shown
-    sources.conditions += sources.dns?.conditions ?? []
+    sources.shown.dns = shown
+    sources.conditions += sources.shown.dns?.conditions ?? []
     sources.warn(.sitesWarning, .dns, failure.withLock { $0 })
     sources.warn(.sitesWarning, .dns, updater.warning)
     sources.warn(.sitesWarning, .dns, auditor.warnings)
-    if sources.dns != nil { sources.warn(.sitesWarning, .dns, portWarnings.withLock { $0 }) }
+    if sources.shown.dns != nil { sources.warn(.sitesWarning, .dns, portWarnings.withLock { $0 }) }
     sources.warn(.stateNotStored, .dns, tenures.warning)
   }
 
-  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.sites(sources.dns) }
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.sites(sources.shown.dns) }
 
   private func take(_ next: Setup?) {
     let before = setup.withLock { exchange(&$0, with: next) }

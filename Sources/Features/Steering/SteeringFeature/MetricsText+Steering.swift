@@ -6,7 +6,7 @@ internal import Control
 
 extension MetricsText {
   mutating func addSteering(_ sources: APISources) {
-    let shares = sources.shares.sorted { $0.key < $1.key }.flatMap { vip, shares in
+    let shares = sources.shown.shares.sorted { $0.key < $1.key }.flatMap { vip, shares in
       shares.map { (labels: [("vip", vip), ("member", $0.node)], member: $0) }
     }
     if !shares.isEmpty {

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -37,6 +38,8 @@ actor SteeringController: AgentPart, ClusterReading {
   }
   private let startedAt = Clock.monotonic
   private var losses = LossWatch()
+  /// By VIP and next holder: a member whose connections that move would reset.
+  private var brokenTunnels: [String: [NodeName: NodeName]] = [:]
   /// By VIP.
   private var faultTimers: [String: ShareFaultTimer] = [:]
   private var faults: [String: ShareFault] = [:]
@@ -72,24 +75,22 @@ actor SteeringController: AgentPart, ClusterReading {
     advance()
     let deadline = Clock.monotonic + Self.longestStop
     var successorDueAt = Clock.monotonic + Self.successorDelay
+    if !departures.isEmpty { controls.setDraining(true, for: .stop) }
     while !departures.isEmpty, Clock.monotonic < deadline {
-      // A change of any operator's drain resets this.
-      controls.setDraining(true)
       advance()
-      let (elector, others) = (controls.view.elector, plan.voterNames.filter { $0 != plan.node })
-      // In a rolling restart, the previous member is not eligible yet.
-      let candidates = (elector?.members ?? []).filter { $0.state != .dead && !$0.draining && others.contains($0.name) }
-      if candidates.contains(where: { $0.state == .starting }) {
-        successorDueAt = Clock.monotonic + Self.successorDelay
-      }
-      let expectsSuccessor = !candidates.isEmpty && Clock.monotonic < successorDueAt
-      let waits = (elector?.vips ?? []).contains { vip in
-        let hasSuccessor = vip.eligible.contains { $0 != plan.node } || ![nil, plan.node].contains(vip.holder)
-        return (hasSuccessor || expectsSuccessor) && departures[vip.name]?.blocker != nil
+      let waits: Bool = plan.cluster.vips.filter { departures[$0.name]?.blocker != nil }.map(placement).contains {
+        one in
+        // In a rolling restart, the previous member is not eligible yet.
+        let others: [Contender] = one.contenders.filter { $0.name != plan.node }
+        if others.contains(where: { $0.reason == .starting }) { successorDueAt = Clock.monotonic + Self.successorDelay }
+        return ![nil, plan.node].contains(one.holder) || !one.standbys.isEmpty
+          || one.mayGetStandby && Clock.monotonic < successorDueAt
       }
       guard waits, (try? await Task.sleep(for: Self.tick)) != nil else { break }
     }
-    let left = plan.cluster.vips.filter { $0.servesAll && $0.bgp == nil && departures[$0.name]?.blocker == nil }
+    let left = plan.cluster.vips.filter {
+      $0.servers == .all && $0.announcement != .bgp && departures[$0.name]?.blocker == nil
+    }
     do { try detours.begin(for: left, plan, controls.view) } catch {
       controls.record("warning", subject: plan.node.text, cause: "\(error)")
     }
@@ -99,11 +100,37 @@ actor SteeringController: AgentPart, ClusterReading {
   func stop() { detours.end() }
 
   func prepare(_ reload: inout Reload) -> PreparedReload? {
-    let shared = plan.cluster.vips.filter(\.servesAll).map(\.name)
-    for vip in reload.plan.elector?.vips ?? [] where !reload.isCheck && !vip.servesAll && shared.contains(vip.name) {
+    let shared = plan.cluster.vips.with(.all).map(\.name)
+    for vip in reload.plan.elector?.vips ?? [] where !reload.isCheck && vip.servers != .all && shared.contains(vip.name)
+    {
       reload.warnings.append("VIP \(vip.name) no longer has `serve: all`, so its standbys lose their connections")
     }
     return nil
+  }
+
+  func risks(of change: ProposedChange) -> [Risk] {
+    guard case .move(let vip, let target) = change, vip.handover == .offers else { return [] }
+    advance()
+    let failures: [Condition] = survey.conditions(isRequired: vip.servers.areSteered).filter {
+      $0.code == .steeringFailing
+    }
+    let (holder, cutOff): (NodeName?, NodeName?) = (placement(of: vip).holder, brokenTunnels[vip.name]?[target])
+    // Only one end of a broken link has the condition. A shared VIP may leave a holder that is to blame.
+    func failure(at ends: NodeName?...) -> String? {
+      ends.compactMap { end in failures.first { $0.subject == end.map { .node($0.text) } }?.text }.first
+    }
+    let cause: String? =
+      cutOff.map { failure(at: target, $0) ?? "the tunnel between \(target) and \($0) fails" }
+      ?? (vip.servers.areSteered ? failure(at: target) : nil)
+    guard let cause else {
+      return failure(at: target, holder).map { [Risk(.connectionsReset, "open connections may be reset: \($0)")] } ?? []
+    }
+    return [
+      Risk(
+        vip.servers.areSteered ? .sharedTunnelBroken : .tunnelBroken,
+        "VIP \(vip.name) would go to \(target), which would reset open connections: \(cause)",
+        remedy: "fix that or choose another node")
+    ]
   }
 
   // MARK: Steps
@@ -128,7 +155,9 @@ actor SteeringController: AgentPart, ClusterReading {
   private func advance() {
     let plan = plan
     // One more round follows the removal of the last VIP.
-    guard exchange(&isActive, with: plan.cluster.vips.contains(where: \.usesOffers)) || isActive else { return }
+    guard exchange(&isActive, with: plan.cluster.vips.contains(where: { $0.handover == .offers })) || isActive else {
+      return
+    }
     let (view, now) = (controls.view, Clock.monotonic)
     let before = heard[plan.node]?.report
     var own = reporter.report(plan, view, now: now)
@@ -140,7 +169,7 @@ actor SteeringController: AgentPart, ClusterReading {
     survey = SteeringSurvey(reports: heard.mapValues(\.report), holders: holders)
     followTunnel(now: now)
     followFaults(view, holders: holders, now: now)
-    let vips = plan.cluster.vips.filter { $0.isOnEveryVoter && plan.cluster.isVoter }
+    let vips = plan.cluster.vips.filter { $0.servers.areSteered && plan.cluster.isVoter }
     followDepartures(from: vips, own, now: now)
     followIdleMembers(view, holders: holders, now: now)
     let hasNews = vips.contains {
@@ -162,20 +191,19 @@ actor SteeringController: AgentPart, ClusterReading {
     tunnelSources = tunnelSources.filter { voters.contains($0.key) }
     heardSince = heard.keys.reduce(into: [:]) { $0[$1] = before[$1] ?? now }
     let settled = Set(voters.filter { now - (heardSince[$0] ?? now) >= Self.probeTimeout })
-    var broken: [String: [NodeName: NodeName]] = [:]
-    for vip in plan.cluster.vips where vip.usesOffers && voters.contains(where: survey.lacksTunnel) {
-      broken[vip.name] = voters.reduce(into: [:]) {
-        $0[$1] = survey.memberCutOff(byMoving: vip.name, to: $1, isOnEveryVoter: vip.isOnEveryVoter, settled: settled)
+    brokenTunnels = [:]
+    for vip in plan.cluster.vips where vip.handover == .offers && voters.contains(where: survey.lacksTunnel) {
+      brokenTunnels[vip.name] = voters.reduce(into: [:]) {
+        $0[$1] = survey.memberCutOff(byMoving: vip.name, to: $1, servers: vip.servers, settled: settled)
       }
     }
-    cluster.update { $0.brokenTunnels = broken }
     isolatedSince = survey.isIsolated(plan.node) ? isolatedSince ?? now : nil
     guard let isolatedSince, now - isolatedSince >= Self.isolationDelay else { return abandonedVIPs = nil }
     // Decide only once, because the others go on counting connections that this member has reset.
     guard abandonedVIPs == nil else { return }
     abandonedVIPs = Set(
       plan.cluster.vips.filter {
-        $0.servesAll && survey.isCheaperToMove($0.name, from: plan.node, ownCount: connectionCount(at: $0))
+        $0.servers == .all && survey.isCheaperToMove($0.name, from: plan.node, ownCount: connectionCount(at: $0))
       }.map(\.name))
   }
 
@@ -190,7 +218,7 @@ actor SteeringController: AgentPart, ClusterReading {
 
   private func followFaults(_ view: NodeView, holders: [String: NodeName], now: Instant) {
     let (plan, node) = (plan, plan.node)
-    let vips = plan.cluster.vips.filter(\.servesAll)
+    let vips = plan.cluster.vips.with(.all)
     losses.follow(view.elector == nil || vips.isEmpty ? [] : view.links, members: plan.cluster.members.map(\.name))
     faults = [:]
     guard exchange(&judgedDigest, with: plan.cluster.digest) == plan.cluster.digest, plan.cluster.isVoter,
@@ -212,7 +240,7 @@ actor SteeringController: AgentPart, ClusterReading {
       // The channel closes early in a stop, so the last reports would only hold it up.
       let isChosen = !isStopping && survey.ready(for: vip.name).contains(node)
       departures[vip.name, default: before[vip.name] ?? Departure()].follow(
-        getsTraffic: isOffered || isChosen, byBGP: vip.bgp != nil, now: now)
+        getsTraffic: isOffered || isChosen, byBGP: vip.announcement == .bgp, now: now)
     }
   }
 
@@ -220,7 +248,7 @@ actor SteeringController: AgentPart, ClusterReading {
     let (before, voters) = (exchange(&idleSince, with: [:]), plan.voterNames)
     let expected = (view.elector?.members ?? []).filter { [.alive, .suspect].contains($0.state) && !$0.draining }
       .map(\.name).filter { voters.contains($0) && !survey.lacksTunnel($0) }
-    for vip in plan.cluster.vips where vip.servesAll {
+    for vip in plan.cluster.vips where vip.servers == .all {
       // Other conditions explain these cases.
       guard let holder = holders[vip.name], !survey.lacksTunnel(holder) else { continue }
       for node in Set(expected).subtracting(survey.ready(for: vip.name)) {
@@ -258,30 +286,27 @@ actor SteeringController: AgentPart, ClusterReading {
     advance()
     guard isActive else { return }
     let (vips, now) = (plan.cluster.vips, Clock.monotonic)
-    sources.brokenTunnels = cluster.state.brokenTunnels
-    sources.conditions += survey.conditions(isRequired: vips.contains(where: \.isOnEveryVoter))
+    sources.conditions += survey.conditions(isRequired: vips.contains(where: \.servers.areSteered))
     let lossy = losses.lossyLinks.filter { $0.isSubset(of: plan.voterNames) && !$0.contains(where: losses.isToBlame) }
     if let ends = lossy.map({ $0.map(\.text).sorted() }).min(by: { $0.lexicographicallyPrecedes($1) }) {
       sources.conditions.append(
         Condition(
-          .degraded, .steeringFailing, .cluster,
+          .steeringFailing, .cluster,
           "the link between \(ends.joined(separator: " and ")) keeps losing packets",
           remedy: "check the network, and drain the member at fault", nodes: ends))
     }
-    for vip in vips.filter(\.servesAll).map(\.name) {
-      sources.shares[vip] = survey.shares(of: vip, among: plan.voterNames)
+    for vip in vips.with(.all).map(\.name) {
+      sources[vip: vip]?.shares = survey.shares(of: vip, among: plan.voterNames)
       sources.conditions += plan.voterNames.compactMap { faultCondition(of: $0, for: vip) }
       for node in (idleSince[vip] ?? [:]).filter({ now - $0.value >= Self.readyTimeout }).keys.sorted()
       where survey.fault(of: node, for: vip) == nil {
-        let status: VIPStatus? = sources.view.elector?.vips.first { $0.name == vip }
-        let differs: Bool = status?.otherAddresses.isEmpty == false
-        let bad: Checks? = status.flatMap { sources.view.elector?.grades(for: $0) }?.first { $0.member == node }?.grades
-          .faults
-        let check: String? = Checks.named.first { bad?.contains($0.check) == true }?.name
+        let one: Contender? = vips.first { $0.name == vip }.flatMap { placement(of: $0)[node] }
+        let check: String? = Checks.named.first { one?.grades.faults.isDisjoint(with: $0.check) == false }?.name
+        let differs: Bool = one?.handoverObstacle == .otherAddresses
         let remedy = differs ? "give all members the same configuration" : "run afloat vips on that node for the cause"
         sources.conditions.append(
           Condition(
-            .degraded, .steeringNoShare, .vip(vip),
+            .steeringNoShare, .vip(vip),
             "\(node) serves no share of VIP \(vip)"
               + (check.map { ": it fails the check `\($0)`" } ?? ", although it is not drained"),
             remedy: remedy, nodes: [node.text]))
@@ -293,7 +318,7 @@ actor SteeringController: AgentPart, ClusterReading {
     guard let fault = survey.fault(of: node, for: vip) else { return nil }
     let state = survey.ready(for: vip).contains(node) ? "may fail clients" : "serves no share"
     return Condition(
-      .degraded, .steeringNoShare, fault == .failingHandshakes ? .node(node.text) : .vip(vip),
+      .steeringNoShare, fault == .failingHandshakes ? .node(node.text) : .vip(vip),
       "\(node) \(state) of VIP \(vip): \(fault.cause)", remedy: fault.remedy, nodes: [node.text])
   }
 

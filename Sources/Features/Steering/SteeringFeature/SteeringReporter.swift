@@ -47,7 +47,7 @@ struct SteeringReporter {
         except: plan.cluster.members.flatMap(\.addresses) + plan.cluster.vips.flatMap(\.addresses).map(\.address))
     }
     report.sources = sources.isEmpty ? nil : sources
-    for vip in plan.cluster.vips where vip.isOnEveryVoter {
+    for vip in plan.cluster.vips where vip.servers.areSteered {
       let (election, seen) = (elector.vips.first { $0.name == vip.name }, status.vips[vip.name] ?? .init())
       var one = SteeringReport.VIP()
       one.steers = election?.role == .holder || seen.sharesRoute
@@ -85,14 +85,14 @@ struct SteeringReporter {
   }
 
   private static func problem(_ plan: ClusterPlan, _ gate: GateView?, _ status: SteeringStatus) -> String? {
-    let bare = plan.cluster.vips.first { $0.usesOffers && status.vips[$0.name] == nil }
+    let bare = plan.cluster.vips.first { $0.handover == .offers && status.vips[$0.name] == nil }
     return gate?.steeringProblem ?? bare.map { "the kernel gate does not guard VIP \($0.name)" }
       ?? (status.hasTunnel ? nil : "the device \(SteeringTunnel.device) is missing or down")
   }
 
   /// With BGP, the routers may offer specific routes only.
   private static func unroutedFamilies(_ plan: ClusterPlan) -> [String: [IPAddress.Family]] {
-    plan.cluster.vips.filter { $0.servesAll && $0.bgp == nil }.reduce(into: [:]) { all, vip in
+    plan.cluster.vips.filter { $0.servers == .all && $0.announcement != .bgp }.reduce(into: [:]) { all, vip in
       let sources = [IPAddress.Family.v4, .v6].compactMap { family in
         vip.addresses.first { $0.address.family == family }?.address
       }

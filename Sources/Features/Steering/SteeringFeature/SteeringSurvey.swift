@@ -1,6 +1,7 @@
 // Derives shares and conditions from the members' reports, so that every node shows the same ones.
 
 package import APIModel
+package import Control
 internal import Fitness
 internal import Kernel
 package import Primitives
@@ -125,11 +126,13 @@ package struct SteeringSurvey {
   }
 
   /// The member whose connections a move to `node` would reset. The probes of the `settled` members have had time to fail.
-  package func memberCutOff(byMoving vip: String, to node: NodeName, isOnEveryVoter: Bool, settled: Set<NodeName>)
+  package func memberCutOff(
+    byMoving vip: String, to node: NodeName, servers: VIPConfiguration.Servers, settled: Set<NodeName>
+  )
     -> NodeName?
   {
     guard let holder = holders[vip] else { return nil }
-    if isOnEveryVoter { return isBroken(holder, node) ? holder : standbys(beyond: node, holder: holder).first }
+    if servers.areSteered { return isBroken(holder, node) ? holder : standbys(beyond: node, holder: holder).first }
     // A BGP cluster need not open the port.
     let hasTunnel =
       settled.contains(holder) && settled.contains { $0 != holder && !isBroken(holder, $0) && !lacksTunnel($0) }
@@ -143,12 +146,12 @@ package struct SteeringSurvey {
     let failing = Set(reports.keys).union(blocked.keys).sorted().compactMap { node -> Condition? in
       if let problem = reports[node]?.problem {
         return Condition(
-          severity, .steeringFailing, .node(node.text), "\(node) cannot use the tunnel\(effect): \(problem)",
+          as: severity, .steeringFailing, .node(node.text), "\(node) cannot use the tunnel\(effect): \(problem)",
           remedy: "run afloat doctor on that node")
       }
       guard let others = blocked[node]?.map(\.text).joined(separator: ", ") else { return nil }
       return Condition(
-        severity, .steeringFailing, .node(node.text), "\(node) responds to no tunnel probe from \(others)\(effect)",
+        as: severity, .steeringFailing, .node(node.text), "\(node) responds to no tunnel probe from \(others)\(effect)",
         remedy:
           "open UDP port \(SteeringTunnel.port) in both directions, check the MTU and the routes' source addresses, "
           + "or give all members the same version and configuration")
@@ -156,7 +159,7 @@ package struct SteeringSurvey {
     return failing
       + reports.filter(\.value.isThrottled).keys.sorted().map {
         Condition(
-          .warning, .steeringThrottled, .node($0.text),
+          .steeringThrottled, .node($0.text),
           "\($0) gets too many segments of unknown connections, so connections may stall after a change of members",
           remedy: "look for a flood at the VIPs")
       }

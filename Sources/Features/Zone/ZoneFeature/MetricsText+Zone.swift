@@ -7,9 +7,9 @@ extension MetricsText {
   mutating func zone(_ sources: APISources) {
     each(
       "zone_core_hears", .gauge, "1 if that core member receives this server's reports.",
-      sources.membership?.core ?? [],
+      sources.shown.membership?.core ?? [],
       { [("member", $0.name), ("address", $0.address)] }, { $0.fault == nil ? 1 : 0 })
-    guard let zone = sources.zone else { return }
+    guard let zone = sources.shown.zone else { return }
     let states = [
       ("alive", zone.alive), ("starting", zone.starting), ("draining", zone.draining), ("drained", zone.drained),
       ("silent", zone.silent),

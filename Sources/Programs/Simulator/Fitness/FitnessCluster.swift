@@ -2,6 +2,8 @@
 
 internal import ClusterNode
 internal import Election
+internal import Fitness
+internal import Membership
 internal import Primitives
 internal import Wire
 
@@ -15,7 +17,9 @@ struct FitnessCluster: ~Copyable {
   private(set) var now: Instant = Instant(nanoseconds: 1_000_000_000)
   var deaf: Set<Int> = []
   var mute: Set<Int> = []
-  private(set) var gainCount: Int = 0
+  /// The hosts that have taken the VIP, in order.
+  private(set) var takers: [Int] = []
+  var gainCount: Int { takers.count }
   /// The clients' packets go there.
   private(set) var lastAnnouncer: Int?
   private(set) var log: [String] = []
@@ -42,6 +46,21 @@ struct FitnessCluster: ~Copyable {
 
   var responders: [Int] { (0..<count).filter { nodes[$0].answers(for: VIPIndex(0)) } }
 
+  /// As this host's agent would publish it.
+  func placement(at host: Int) -> Placement {
+    var status: StatusSnapshot = StatusSnapshot()
+    nodes[host].snapshot(into: &status, now: now)
+    let contenders: [Contender] = (0..<count).compactMap { slot in
+      nodes[host].memberName(MemberIndex(slot)).map {
+        Contender(
+          $0, priority: status.priorities[slot], isHealthy: status.vips[0].eligibleMembers >> slot & 1 == 1,
+          grades: Grades(packed: status.grades[slot]))
+      }
+    }
+    return Placement(
+      holder: status.vips[0].holder.flatMap { nodes[host].memberName($0) }, contenders, isPair: count == 2)
+  }
+
   mutating func note(_ text: String) { log.append("\(now.nanoseconds / 1_000_000) ms  \(text)") }
 
   mutating func command(_ host: Int, _ command: Command) {
@@ -66,7 +85,7 @@ struct FitnessCluster: ~Copyable {
       switch effects[position] {
       case .send: send(host)
       case .acquire(let vip, let cause):
-        gainCount += 1
+        takers.append(host)
         note("n\(host + 1) takes the VIP: \(cause)")
         responses.append(.addressResult(vip, ok: true))
       case .release(let vip, let cause):

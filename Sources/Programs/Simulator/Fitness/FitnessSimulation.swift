@@ -4,9 +4,11 @@
 // SETTLED    the VIP then stays.
 // SHARED     a fault that all members have moves nothing, and one that follows the VIP moves it once for each standby.
 // INCUMBENT  a member that was cut off does not get the VIP by returning.
+// FORETOLD   the published successor takes over from a holder that fails or is drained.
 
 internal import ClusterNode
 internal import Election
+internal import Fitness
 internal import Primitives
 
 package struct FitnessSimulation: ~Copyable {
@@ -24,6 +26,7 @@ package struct FitnessSimulation: ~Copyable {
     // Each episode has other checks, because a member distrusts its passes for minutes after a relapse.
     let checks: [Checks] = [.link, .route(.v4), .gateway(.v4)].shuffled(using: &simulation.random)
     for check in checks where simulation.violation == nil { simulation.episode(check, isLast: check == checks.last) }
+    simulation.loseHolder()
     return (simulation.violation.map { "seed \(seed): \($0)" }, simulation.cluster.log, simulation.cluster.gainCount)
   }
 
@@ -104,6 +107,25 @@ package struct FitnessSimulation: ~Copyable {
     expect(
       isMixed || hasFailback || cluster.responders == [incumbent],
       "INCUMBENT: the return of n\(host + 1) has moved the VIP")
+  }
+
+  /// The last episode, among members with lasting and remembered faults.
+  private mutating func loseHolder() {
+    let checks: [Checks] = [.link, .route(.v4), .pools, .requirement(0), .requirement(1)]
+    for host in agents.indices where !agents[host].isOlder {
+      agents[host].faults = Checks(checks.filter { _ in random.chance(1, in: 4) })
+    }
+    pass(seconds: 14)
+    guard let holder: Int = cluster.responders.first else { return }
+    let (placement, isDrain, before): (Placement, Bool, Int) = (
+      cluster.placement(at: pick()), random.chance(1, in: 3), cluster.gainCount
+    )
+    let named: NodeName? = isDrain ? placement.relief : placement.successors.first
+    cluster.note("n\(holder + 1) \(isDrain ? "is drained" : "fails"), with the faults \(agents.map(\.faults.rawValue))")
+    if isDrain { cluster.command(holder, .draining(true)) } else { (cluster.deaf, cluster.mute) = ([holder], [holder]) }
+    pass(seconds: 6)
+    let taker: String? = cluster.takers.dropFirst(before).first.map { "n\($0 + 1)" }
+    expect(taker == named?.text, "FORETOLD: \(taker ?? "nobody") took over, and not \(named?.text ?? "nobody")")
   }
 
   private mutating func repair() {

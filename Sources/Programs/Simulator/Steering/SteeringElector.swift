@@ -12,7 +12,7 @@ final class SteeringElector {
   static let keptAtOnce = TimeSpan.seconds(8)
   static let routeOverlap = TimeSpan.milliseconds(100)
 
-  let servesAll: Bool
+  let hasShares: Bool
   var configuration: ClusterConfiguration
   var node: ClusterNode<SimulatedAuthenticator>
   var peers: [TunnelPeer]
@@ -29,8 +29,8 @@ final class SteeringElector {
   private var seenHolders: UInt16 = 0
   private var forwardsUntil = Instant.longAgo
 
-  init(_ configuration: ClusterConfiguration, servesAll: Bool, seed: UInt64, now: Instant) {
-    (self.configuration, self.servesAll) = (configuration, servesAll)
+  init(_ configuration: ClusterConfiguration, hasShares: Bool, seed: UInt64, now: Instant) {
+    (self.configuration, self.hasShares) = (configuration, hasShares)
     node = ClusterNode(
       configuration: configuration, authenticator: SimulatedAuthenticator(key: 1), bootID: BootID(high: seed, low: 1),
       randomSeed: seed, now: now)
@@ -42,7 +42,7 @@ final class SteeringElector {
     let (deadline, answers) = (now + node.answeringTime, node.answers(for: Self.vip))
     let keptUntil = kernel.fault == .keepsForever ? .distantFuture : now + Self.keptAtOnce
     var (slot, view) = (kernel.steered, node.steeringView(Self.vip, now: now))
-    if servesAll {
+    if hasShares {
       slot.present = kernel.fault == .offersOnlyToReady ? view.ready : .max
       (slot.keep, slot.steer) = (keptUntil, kernel.fault == .steersWhileKept ? keptUntil : deadline)
     } else {

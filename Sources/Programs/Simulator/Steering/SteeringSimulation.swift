@@ -146,7 +146,7 @@ package final class SteeringSimulation {
       folder: UInt64(seat + 1), longest: Self.lease,
       accepted: AcceptedDocument(ballot: Ballot(counter: 1), document: voters))
     hosts[seat].kernel.slots = SteeringKernel(seat: seat, fault: fault).slots
-    hosts[seat].elector = SteeringElector(configuration, servesAll: entry != .bgp, seed: random.next(), now: now)
+    hosts[seat].elector = SteeringElector(configuration, hasShares: entry != .bgp, seed: random.next(), now: now)
     hosts[seat].stoppedAt = nil
     wake(seat) { [self] in
       $0.node.handle(.draining(hosts[seat].isDraining), now: now, effects: &effects)

@@ -62,14 +62,14 @@ import Testing
   @Test func `any other degraded condition is a problem, unless a drain explains it`() throws {
     let found = try problems {
       $0.drains = [APIDrain(node: "n2", phase: .drained, by: "", reason: "", since: APITime(unixNanoseconds: 0))]
-      $0.conditions = [.node("n2"), .node("n3"), .agent].map { Condition(.degraded, .hostProblem, $0, "broken") }
+      $0.conditions = [.node("n2"), .node("n3"), .agent].map { Condition(.hostProblem, $0, "broken") }
     }
     #expect(found.sorted() == ["degraded/node/n1/host_problem", "degraded/node/n3/host_problem"])
   }
 
   @Test("an overdue reboot is a problem") func overdue() throws {
     let found = try problems {
-      $0.conditions = [Condition(.degraded, .rebootOverdue, .node("s1"), "late", nodes: ["s1"])]
+      $0.conditions = [Condition(.rebootOverdue, .node("s1"), "late", nodes: ["s1"])]
     }
     #expect(found == ["member_gone/reboot/s1"])
   }

@@ -75,7 +75,7 @@ struct ProbeTrackerTests {
 
   @Test func `an unprobed first holder with quorum gives way until a probe arrives`() {
     var pair = Probed()
-    for index in 0...1 { pair.nodes[index].isServedByStandbys = false }
+    for index in 0...1 { pair.nodes[index].hasQuorum = true }
     pair.run(seconds: 35, holder: 0, reaching: [])
     #expect(pair.eligible == [false, true])
     pair.run(seconds: 10, holder: 1, reaching: [0, 1])
@@ -84,7 +84,7 @@ struct ProbeTrackerTests {
 
   @Test func `a standby that cannot see probes is judged by its time as the holder`() {
     var pair = Probed()
-    for index in 0...1 { pair.nodes[index].isServedByStandbys = false }
+    for index in 0...1 { pair.nodes[index].hasQuorum = true }
     pair.run(seconds: 60, holder: 0, reaching: [0], atVIP: true)
     #expect(pair.eligible == [true, true])
     pair.run(seconds: 35, holder: 1, reaching: [])

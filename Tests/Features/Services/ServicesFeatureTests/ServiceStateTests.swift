@@ -55,7 +55,7 @@ import Testing
   }
 
   @Test func `a leader, its copies and how far they are behind`() throws {
-    let service = try #require(try sources().services.first)
+    let service = try #require(try sources().shown.services.first)
     #expect(service.leader == "n1" && service.state == "leading" && service.term == 17)
     #expect(service.leaseMilliseconds == 120 && service.acknowledgements == 1)
     #expect(service.since == APITime(unixNanoseconds: 5_000_000_000))
@@ -76,7 +76,7 @@ import Testing
     var (sources, views) = try survey(options) { if !hasLeader { $0[n1] = nil } }
     sources.drains = [APIDrain(node: "n2", phase: .drained, by: "n1", reason: "", since: sources.now)]
     ServiceSurvey.add(views, to: &sources)
-    #expect(sources.services[0].members[1].reason == reason)
+    #expect(sources.shown.services[0].members[1].reason == reason)
   }
 
   @Test func `without a leader the verdict says since when, and what each node lacks`() throws {
@@ -89,8 +89,8 @@ import Testing
       reasons(sources) == [
         "service db has no leader for 12 s (n1: its agent has not reported yet; n2: it must reach 1 more of the replicas on n1)"
       ])
-    #expect(sources.services[0].state == "no leader")
-    #expect(sources.services[0].since == APITime(unixNanoseconds: 88_000_000_000))
+    #expect(sources.shown.services[0].state == "no leader")
+    #expect(sources.shown.services[0].since == APITime(unixNanoseconds: 88_000_000_000))
   }
 
   @Test(arguments: [true, false]) func `a living leader behind a cut link may still lead`(isAlive: Bool) throws {
@@ -104,7 +104,7 @@ import Testing
       views[n1]?.phase = .following
       views[n2]?.phase = .promoting
     }
-    #expect(sources.services[0].state == "promoting")
+    #expect(sources.shown.services[0].state == "promoting")
     #expect(reasons(sources) == ["service db has no leader for 12 s: n2 is taking over"])
   }
 
@@ -113,8 +113,8 @@ import Testing
       views[n2]?.phase = .leading
       views[n2]?.term = "18.n2"
     }
-    #expect(sources.services[0].leader == "n2")
-    #expect(sources.services[0].members[0].role == "fenced")
+    #expect(sources.shown.services[0].leader == "n2")
+    #expect(sources.shown.services[0].members[0].role == "fenced")
   }
 
   @Test func `a replica that does not stream or cannot sign in degrades, with the cause`() throws {
@@ -184,6 +184,6 @@ import Testing
         "service db: each write reaches no replica before it is acknowledged, but the configuration asks for 1",
         "service db: n2 is not eligible to lead (the data here has left that of n1)",
       ])
-    #expect(sources.services[0].state == "paused")
+    #expect(sources.shown.services[0].state == "paused")
   }
 }

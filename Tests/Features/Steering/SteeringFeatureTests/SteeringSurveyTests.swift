@@ -113,14 +113,14 @@ struct SteeringSurveyTests {
       $1.vips["web"]?.connections = 1
     }
     #expect(nodes.map { seen.linkFault(of: $0, for: "web") } == [nil, .otherEndOfLink, .brokenLink])
-    let cutOff = nodes.map { seen.memberCutOff(byMoving: "web", to: $0, isOnEveryVoter: true, settled: []) }
+    let cutOff = nodes.map { seen.memberCutOff(byMoving: "web", to: $0, servers: .all, settled: []) }
     #expect(cutOff == [nil, nodes[2], nodes[1]])
   }
 
   @Test func `a BGP move needs the tunnel only if it works elsewhere`() {
     func isRefused(closed: [NodeName], settled: [NodeName] = nodes) -> Bool {
       survey { if $0 == 0 { $1.unreachable = closed } }
-        .memberCutOff(byMoving: "web", to: nodes[2], isOnEveryVoter: false, settled: Set(settled)) != nil
+        .memberCutOff(byMoving: "web", to: nodes[2], servers: .holder, settled: Set(settled)) != nil
     }
     #expect(isRefused(closed: [nodes[2]]))
     #expect(!isRefused(closed: [nodes[1], nodes[2]]) && !isRefused(closed: [nodes[2]], settled: [nodes[0], nodes[2]]))

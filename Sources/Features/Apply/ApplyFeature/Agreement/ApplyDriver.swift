@@ -10,7 +10,7 @@ internal import ServiceLifecycle
 internal import Settings
 internal import Synchronization
 
-actor ApplyDriver: AgentPart, ClusterReading {
+actor ApplyDriver: AgentPart, FileWatching, ClusterReading {
   enum Message: Codable {
     case apply(ApplyMessage)
   }
@@ -41,6 +41,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     }
   }
   private let sharedNoticeKey = Mutex<[UInt8]?>(nil)
+  private let versionGap: Mutex<String?> = Mutex(nil)
   private let place: ApplyPlace
   let worker: ApplyWorker
   private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
@@ -144,8 +145,10 @@ actor ApplyDriver: AgentPart, ClusterReading {
     if (try? keys?.get()) != nil || proposer != nil || node.isInTrial { tick() }
     let missed = keys == nil ? nil : node.missedVersion(now: step.now)
     let gap = missed.map { "it could not install version \($0.serial) of the configuration" }
-    cluster.update { $0.versionGap = gap }
+    versionGap.withLock { $0 = gap }
   }
+
+  nonisolated var missingFiles: (cause: String, mayPass: Bool)? { versionGap.withLock { $0.map { ($0, false) } } }
 
   func follow(_ plan: SupervisorPlan) {
     loadedAt = .now
@@ -321,7 +324,7 @@ extension ApplyNode {
     var conditions = problems.sorted { $0.key < $1.key }.compactMap { member, problem in
       problem.reason.map {
         Condition(
-          .degraded, .versionNotInstalled, .node(member.text),
+          .versionNotInstalled, .node(member.text),
           "\(member) does not run version \(problem.serial ?? 0) of the configuration: \($0)",
           remedy: "fix the cause, and run afloat apply")
       }
@@ -329,7 +332,7 @@ extension ApplyNode {
     if case let others = conflicting.map(\.text), !others.isEmpty {
       conditions.append(
         Condition(
-          .degraded, .versionConflict, .cluster,
+          .versionConflict, .cluster,
           "\(name) and \(others.shortList) have committed different configurations",
           remedy: "run afloat apply --force on the member whose file should win", nodes: others))
     }

@@ -106,7 +106,7 @@ actor ApplyWorker: ClusterReading {
   func restoreCertificates(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> [String] {
     guard place.store.installed?.files.contains(where: { bundle.files[$0.key] != $0.value && $0.value.isPEM }) == true
     else { return [] }
-    var names = Set(await agent.sources().wrongCertificates.compactMap(place.directory.name))
+    var names = Set(agent.wrongCertificates.compactMap(place.directory.name))
     names.formUnion(suspects(of: version.id))
     for peer in place.reachable {
       let response = await peers.request(

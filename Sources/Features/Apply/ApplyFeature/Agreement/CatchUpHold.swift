@@ -19,7 +19,7 @@ struct CatchUpHold: AgentPart, ClusterReading {
   let children: any ChildControls
 
   var cluster: Cluster { place.cluster }
-  private var vips: [String] { plan.cluster.vips.filter(\.servesAll).map(\.name) }
+  private var vips: [String] { plan.cluster.vips.with(.all).map(\.name) }
 
   func start(_ agent: any RunningAgent) { hold(vips) }
 
@@ -33,7 +33,7 @@ struct CatchUpHold: AgentPart, ClusterReading {
 
   private func hold(_ vips: [String]) {
     let cause = "it is fetching the changes that it may have missed"
-    children.setReachProblems(vips.reduce(into: [:]) { $0[$1] = cause }, of: "start")
+    children.setFacts(vips.reduce(into: [:]) { $0[$1] = CheckFacts(obstacle: cause) }, from: .start)
   }
 
   private var isNeeded: Bool {

@@ -43,7 +43,7 @@ struct MovedMembers {
   private func hasSteeredClients(_ name: NodeName) -> Bool {
     let (cluster, reports) = (place.plan.cluster, place.freshReports)
     let voters = cluster.members.filter { $0.role == .voter }.map(\.name)
-    guard cluster.vips.contains(where: \.isOnEveryVoter), voters.contains(name), let report = reports[name],
+    guard cluster.vips.contains(where: \.servers.areSteered), voters.contains(name), let report = reports[name],
       voters.contains(where: { $0 != name && reports[$0] != nil })
     else { return false }
     return place.intents.drain(of: name) == nil || !report.draining.contains(name) || report.clientConnections > 0

@@ -84,8 +84,8 @@ struct TrialWatch: Sendable {
     changesOnlyFiles = next?.pools == before.pools && next?.listeners == before.listeners
     let isPrevious = place.store.installed?.replaces.first == next?.digest
     let isRollback = stated ?? isPrevious
-    let steered = before.vips.filter(\.isOnEveryVoter).map(\.name)
-    newlySteered = (next?.vips ?? []).filter { stated != true && $0.isOnEveryVoter && !steered.contains($0.name) }
+    let steered = before.vips.filter(\.servers.areSteered).map(\.name)
+    newlySteered = (next?.vips ?? []).filter { stated != true && $0.servers.areSteered && !steered.contains($0.name) }
     // A changed address list changes the listeners that use it.
     let relisted = (next?.listeners ?? []).filter {
       $0.addressFiles.compactMap(place.directory.name).contains(where: (changed + edited).contains)
@@ -112,7 +112,7 @@ struct TrialWatch: Sendable {
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     let sources = await agent.sources()
     servers = UnprovenServers(from: before.pools, to: next?.pools ?? [], sources.view.balancer, allowsDown: isRollback)
-    lostNames = sources.lostCertificateNames
+    lostNames = agent.lostCertificateNames
     known = Set(agent.status(of: sources).conditions.map(Key.init))
     vips = Set(
       before.vips.filter { old in
@@ -201,7 +201,7 @@ struct TrialWatch: Sendable {
 
   /// A closed port shows only after some probes, so even a short trial waits for their responses.
   private func tunnelDoubt(_ elector: ElectorStatus?) -> String? {
-    for vip in elector?.vips ?? [] where newlySteered.contains(where: { $0.name == vip.name && $0.servesAll }) {
+    for vip in elector?.vips ?? [] where newlySteered.contains(where: { $0.name == vip.name && $0.servers == .all }) {
       guard let ready = elector?.steering?.vips[vip.name]?.ready, let node = Set(vip.eligible).subtracting(ready).min()
       else { continue }
       return "\(node) does not respond on UDP port \(SteeringTunnel.port)"
@@ -230,21 +230,21 @@ struct TrialWatch: Sendable {
     if isStaged, closesPorts { bad.removeAll { $0.code == .vipNoStandby } }
     let others = sources.view.elector?.members.filter { $0.name != sources.node } ?? []
     if hadPeers, place.reachable.isEmpty || !others.isEmpty && others.allSatisfy({ $0.state == .dead }) {
-      bad.append(Condition(.critical, .agentUnreachable, .cluster, "it is cut off from the other members"))
+      bad.append(Condition(as: .critical, .agentUnreachable, .cluster, "it is cut off from the other members"))
     }
     let figures = try? await place.controls.figures()
     // Slow responses get the grace period too.
     if !isCatchingUp, let message = successes.problem(figures) {
-      bad.append(Condition(.critical, .poolOutage, .cluster, message))
+      bad.append(Condition(.poolOutage, .cluster, message))
     }
     firstSeen = Dictionary(bad.map { (Key($0), firstSeen[Key($0)] ?? now) }, uniquingKeysWith: { $1 })
     var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map {
       $0.code == .steeringFailing ? $0.text : $0.message
     }
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
-    problems += sources.certificates.filter { isChanged($0.file) }
+    problems += agent.certificates.filter { isChanged($0.file) }
       .compactMap(\.fault)
-    problems += sources.lostCertificateNames.filter {
+    problems += agent.lostCertificateNames.filter {
       !isCatchingUp && isChanged($0.key) && lostNames[$0.key] != $0.value
     }.map {
       $0.value + " (if this is expected, skip the trial with --watch 0)"
@@ -258,7 +258,7 @@ struct TrialWatch: Sendable {
       if let jump = rate.jump(to: .init(figures, pool: pool), subject: subject) { problems.append(jump) }
     }
     let handshakes = ErrorRate.Count(handshakesOf: figures)
-    let served = sources.certificates.filter { $0.use == .listener }.compactMap { place.directory.name(of: $0.file) }
+    let served = agent.certificates.filter { $0.use == .listener }.compactMap { place.directory.name(of: $0.file) }
     var untrusted: [String] = []
     if !isCatchingUp, handshakeErrors.jump(to: handshakes) != nil,
       !problems.isEmpty || handshakeErrors.refusesMost(handshakes)
@@ -276,10 +276,10 @@ struct TrialWatch: Sendable {
     if case .failed(let messages) = checks { problems += messages }
     guard problems.isEmpty else {
       // A wrong authority is a valid file, and shows only in failed handshakes.
-      let authorities = sources.certificates.filter {
+      let authorities = agent.certificates.filter {
         changesOnlyFiles && [.clientAuthorities, .serverAuthorities].contains($0.use)
       }
-      suspects = (sources.wrongCertificates + authorities.map(\.file)).filter(isChanged).compactMap(
+      suspects = (agent.wrongCertificates + authorities.map(\.file)).filter(isChanged).compactMap(
         place.directory.name)
       suspects += untrusted
       return .failed(problems.fittingFrame)
@@ -287,12 +287,14 @@ struct TrialWatch: Sendable {
     if case .quiet(let message) = arrivals { return .later(message) }
     if provesTunnel, let doubt = tunnelDoubt(sources.view.elector) { return .later(doubt) }
     // Scanners may be a standby's only clients.
-    let hasShare = sources.shares.values.joined().contains { $0.node == sources.node.text && $0.ready }
+    let hasShare = sources.shown.shares.values.joined().contains { $0.node == sources.node.text && $0.ready }
     if !isCatchingUp, hasShare || sources.view.elector?.vips.contains(where: { $0.role == .holder }) == true {
       let ofPools = poolErrors.compactMap { $0.rate.doubt(about: .init(figures, pool: $0.pool)) }
       if let doubt = errors.doubt(about: .init(figures)) ?? ofPools.first { return .later(doubt) }
     }
-    if bad.isEmpty, !isStaged, let open = sources.reach.values.first(where: { $0.kind == "bgp" && $0.targets == nil }) {
+    if bad.isEmpty, !isStaged,
+      let open = sources.shown.reach.values.first(where: { $0.kind == "bgp" && $0.targets == nil })
+    {
       return .later(open.summary)
     }
     // A wrong probe port becomes an outage only after a while.
@@ -301,7 +303,7 @@ struct TrialWatch: Sendable {
   }
 }
 
-extension APISources {
+extension RunningAgent {
   /// The paths of the files that are refused, or that have lost a name.
   var wrongCertificates: [String] {
     certificates.filter { $0.fault != nil }.map(\.file) + Array(lostCertificateNames.keys)

@@ -46,7 +46,7 @@ struct FileDrift: Sendable {
     if digest != running.digest { running = (digest, now + Self.editingTime) }
     guard let entry, entry.configuration != digest, now >= running.at else { return nil }
     return Condition(
-      .degraded, .hostProblem, .node(node.text),
+      .hostProblem, .node(node.text),
       "\(node) runs a configuration file that differs from the applied version \(entry.version.serial)",
       remedy: "to restore that version, run afloat apply on another member; to keep the file, run it on \(node)")
   }
@@ -67,7 +67,7 @@ struct FileDrift: Sendable {
     if case let names = lasting.keys.sorted(), !names.isEmpty {
       let node = place.plan.node
       report.condition = Condition(
-        .degraded, .hostProblem, .node(node.text),
+        .hostProblem, .node(node.text),
         "files on \(node) differ from the applied version \(version.serial): \(names.shortList)",
         remedy:
           "to restore them, run afloat apply on another member and follow its warnings; to keep them, run it on \(node)"

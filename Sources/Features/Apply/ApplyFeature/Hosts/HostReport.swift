@@ -48,13 +48,13 @@ struct HostReport: Codable, Sendable {
       if case .files(let root, _) = route.action { Files.faultOfServedFolder(root) != nil } else { false }
     }.prefix(Self.maximumCount).map(\.name)
     for problem in configuration.folderWarnings(Files.faultOfServedFolder).prefix(Self.maximumCount) {
-      conditions.append(Condition(.degraded, .hostProblem, .node(node.text), "on \(node), \(problem)"))
+      conditions.append(Condition(.hostProblem, .node(node.text), "on \(node), \(problem)"))
     }
     for path in Set(configuration.vips.compactMap(\.onChange)).sorted() where conditions.count < Self.maximumCount {
       guard let fault = Files.faultOfProgram(path) else { continue }
       conditions.append(
         Condition(
-          .warning, .configurationWarning, .node(node.text), "\(node) cannot run the on_change hook \(path): \(fault)"))
+          .configurationWarning, .node(node.text), "\(node) cannot run the on_change hook \(path): \(fault)"))
     }
   }
 }

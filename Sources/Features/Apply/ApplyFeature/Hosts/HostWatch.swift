@@ -11,7 +11,7 @@ internal import ServiceLifecycle
 internal import Settings
 internal import Synchronization
 
-final class HostWatch: AgentPart, ClusterReading {
+final class HostWatch: AgentPart, FileWatching, ClusterReading {
   enum Message: Codable {
     case hostReport(HostReport)
   }
@@ -73,7 +73,7 @@ final class HostWatch: AgentPart, ClusterReading {
         report.unappliedConfiguration = drift.withLock { $0.unappliedConfiguration(place, now: Clock.monotonic) }
       }
     }
-    if let diskProblem { report.conditions.append(Condition(.degraded, .hostProblem, .node(node.text), diskProblem)) }
+    if let diskProblem { report.conditions.append(Condition(.hostProblem, .node(node.text), diskProblem)) }
     peers.send(Message.hostReport(report), to: nil)
     // This member's status has its own warnings already.
     report.conditions.removeAll { $0.severity == .warning }
@@ -111,16 +111,16 @@ final class HostWatch: AgentPart, ClusterReading {
     let others = hosts.withLock { $0 }.filter { $0.key != plan.node && $0.value.digest == own.digest }.values
       .compactMap(\.rootlessRoutes)
     let served = others.filter { missing.isStrictSuperset(of: $0) }.flatMap { missing.subtracting($0) }
-    let route = servedElsewhere.withLock { routes in
-      routes = isInTrial || others.isEmpty ? routes.intersection(missing) : Set(served)
-      return routes.min()
-    }
-    cluster.update { $0.filesGap = route.map { "it cannot read the files of route \($0)" } }
+    servedElsewhere.withLock { $0 = isInTrial || others.isEmpty ? $0.intersection(missing) : Set(served) }
+  }
+
+  var missingFiles: (cause: String, mayPass: Bool)? {
+    servedElsewhere.withLock { $0.min() }.map { ("it cannot read the files of route \($0)", true) }
   }
 
   func receive(_ event: PeerEvent) {
     if case (.countLiveServers, let reply)? = event.command(Command.self), let agent = running.withLock({ $0 }) {
-      reply.send(after: { try ChannelAnswer(encoding: await agent.sources().zone?.alive ?? 0) })
+      reply.send(after: { try ChannelAnswer(encoding: await agent.sources().shown.zone?.alive ?? 0) })
     }
     if case .disconnected = event.kind { hosts.withLock { $0[event.peer] = nil } }
     if case .hostReport(let report)? = event.message(Message.self) { hosts.withLock { $0[event.peer] = report } }
@@ -146,7 +146,7 @@ final class HostWatch: AgentPart, ClusterReading {
     for member in withOtherPasswords.withLock({ $0 }).sorted() {
       sources.conditions.append(
         Condition(
-          .degraded, .passwordsOutdated, .node(member.text),
+          .passwordsOutdated, .node(member.text),
           "\(member) and \(sources.node) use different password files",
           remedy:
             "run afloat apply on the member with the right ones; first copy any outside \(place.directory.root) yourself"
@@ -173,7 +173,7 @@ final class HostWatch: AgentPart, ClusterReading {
       {
         sources.conditions.append(
           Condition(
-            .degraded, .hostProblem, .node(member.text),
+            .hostProblem, .node(member.text),
             "\(member) and \(sources.node) have different API tokens or authority.key",
             remedy: "run afloat apply on the member with the right ones"))
       }
@@ -183,7 +183,7 @@ final class HostWatch: AgentPart, ClusterReading {
     where plan.cluster.members.allSatisfy({ current[$0.name]?.foreignAddresses.contains(address) == true }) {
       sources.conditions.append(
         Condition(
-          .degraded, .hostProblem, .cluster,
+          .hostProblem, .cluster,
           "a listener binds to \(address), which is neither a VIP nor an address of any member",
           remedy: "correct its `bind`, or add the address"))
     }

@@ -142,7 +142,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     report.addKeptSecrets(
       place.secrets(in: bundle).filter { installed?.files[$0.key]?.bytes ?? $0.value != $0.value }.keys.sorted())
     if [.checked, .applied].contains(report.answer.outcome) {
-      warnings += await agent.sources().lostCertificateNames.values.sorted().fittingFrame
+      warnings += agent.lostCertificateNames.values.sorted().fittingFrame
     }
     report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })

@@ -20,18 +20,19 @@ extension Configuration {
       }
     }
     let routed: [Risk] = vips.filter { old in
-      after.vips.contains { $0.name == old.name && (old.bgp == nil) != ($0.bgp == nil) }
+      after.vips.contains { $0.name == old.name && (old.announcement != .bgp) != ($0.announcement != .bgp) }
     }.map {
       Risk(
         .trafficInterrupted,
-        "VIP \($0.name) changes \($0.bgp == nil ? "to" : "from") `reach: bgp`, which interrupts its traffic",
+        "VIP \($0.name) changes \($0.announcement != .bgp ? "to" : "from") `reach: bgp`, which interrupts its traffic",
         remedy: "keep it until the routers are prepared")
     }
     return routed + causes.map { Risk(.trafficInterrupted, $0, remedy: "leave it for a quiet time") }
   }
 
   private func endsOfSharing(in after: Configuration) -> [String] {
-    vips.filter { old in old.servesAll && after.vips.contains { $0.name == old.name && !$0.servesAll } }.map {
+    vips.filter { old in old.servers == .all && after.vips.contains { $0.name == old.name && $0.servers != .all } }.map
+    {
       "VIP \($0.name) changes from `serve: all` to holder, which interrupts the other members' connections"
     }
   }
@@ -58,7 +59,8 @@ extension Configuration {
 extension VIPConfiguration {
   /// These settings enter the heartbeats' address digest. No planned move goes to a member with another digest.
   func isReached(like other: VIPConfiguration) -> Bool {
-    (bgp == nil) == (other.bgp == nil) && servesAll == other.servesAll && isOnEveryVoter == other.isOnEveryVoter
+    (announcement == .bgp) == (other.announcement == .bgp)
+      && (servers == other.servers || !servers.areSteered && !other.servers.areSteered)
       && steering?.hasDirectListeners == other.steering?.hasDirectListeners
       && reach?.kind == other.reach?.kind
   }

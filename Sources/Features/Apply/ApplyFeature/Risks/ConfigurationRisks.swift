@@ -74,7 +74,7 @@ struct ConfigurationRisks: AgentPart {
     // Until the adoption, keepalived has the addresses.
     guard change.after.cluster?.adopt == nil || place.controls.view.adoption?.phase == .adopted else { return [] }
     let known: Set<IPAddress> = Set(change.knownVIPs.flatMap(\.addresses).map(\.address))
-    let new: [(VIPConfiguration, IPAddress)] = change.probedVIPs.filter(\.usesARP).flatMap { vip in
+    let new: [(VIPConfiguration, IPAddress)] = change.probedVIPs.with(.arp).flatMap { vip in
       vip.addresses.map(\.address).filter { !known.contains($0) }.map { (vip, $0) }
     }
     return await withTaskGroup(of: String?.self) { group in
@@ -127,7 +127,7 @@ struct ConfigurationRisks: AgentPart {
     let staying: Set<NodeName> = Set(place.plan.cluster.members.map(\.name)).intersection(
       (change.after.cluster?.members ?? []).map(\.name))
     var absent: [String] = staying.subtracting(place.reachable).subtracting([place.plan.node]).map(\.text).sorted()
-    if let count: Int = await driver.agent?.sources().zone?.oldKey, count > 0 {
+    if let count: Int = await driver.agent?.sources().shown.zone?.oldKey, count > 0 {
       absent.append("\(count) of the joined servers")
     }
     guard !absent.isEmpty else { return [] }

@@ -56,7 +56,7 @@ struct RemovalRisks: AgentPart, ClusterReading {
     func count(of peer: NodeName) async -> Int? {
       await peers.request(HostWatch.Command.countLiveServers, of: peer, timeout: .seconds(2))?.decoded(as: Int.self)
     }
-    guard let own = await agent.sources().zone, own.silent + own.starting > 0, let needed = await count(of: name),
+    guard let own = await agent.sources().shown.zone, own.silent + own.starting > 0, let needed = await count(of: name),
       needed > own.alive
     else { return true }
     for peer in place.reachable.subtracting([name]) where await count(of: peer) ?? needed >= needed { return true }

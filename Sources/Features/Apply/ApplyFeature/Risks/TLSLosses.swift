@@ -17,12 +17,10 @@ struct TLSLosses {
   private let reader: any TLSFileReader
   private let rows: [APICertificate]
 
-  init?(from installed: Bundle?, to bundle: Bundle, in directory: ConfigurationDirectory, _ agent: any RunningAgent)
-    async
-  {
+  init?(from installed: Bundle?, to bundle: Bundle, in directory: ConfigurationDirectory, _ agent: any RunningAgent) {
     guard let installed, let reader = agent.parts.first(offering: (any TLSFileReader).self) else { return nil }
     (self.installed, self.bundle, self.directory, self.reader) = (installed, bundle, directory, reader)
-    rows = await agent.sources().certificates
+    rows = agent.certificates
   }
 
   /// The warnings name the losses that are intended, or that the trial will judge.

@@ -99,7 +99,7 @@ struct KeyRotation: ClusterReading {
     let members = plan.cluster.members.map(\.name).filter {
       !reachable.contains($0) || reports[$0]?.keyIDs?.first != own
     }
-    let servers = await agent.sources().zone?.oldKey ?? 0
+    let servers = await agent.sources().shown.zone?.oldKey ?? 0
     let isSettled = await orders.driver.node.isSettled || place.store.entries.isEmpty
     return members.map { "\($0): it has not confirmed the new key" }
       + (servers == 0 ? [] : ["\(servers) of the zone's servers lack the new key (see afloat members --state old_key)"])

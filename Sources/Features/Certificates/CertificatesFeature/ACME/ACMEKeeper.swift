@@ -91,7 +91,7 @@ final class ACMEKeeper: AgentPart {
     let message =
       "ACME has replaced the trusted certificate of \(names.shortList) with one that this system does not trust "
       + "(use a production CA in acme.directory; for a private CA, add its root to the system's trust store and reload)"
-    sources.conditions.append(Condition(.degraded, .certificateUnusable, .certificates, message))
+    sources.conditions.append(Condition(.certificateUnusable, .certificates, message))
   }
 
   func countOrder(isIssued: Bool) { orders.withLock { if isIssued { $0.issued += 1 } else { $0.failed += 1 } } }

@@ -8,30 +8,33 @@ internal import Settings
 
 extension ServiceSurvey {
   var conditions: [Condition] {
-    zip(sources.services, sources.configuration.services).flatMap(conditions) + sources.services.flatMap(warnings)
+    zip(sources.shown.services, sources.configuration.services).flatMap(conditions)
+      + sources.shown.services.flatMap(warnings)
   }
 
   private func conditions(of service: APIService, _ configured: ServiceConfiguration) -> [Condition] {
     let name = service.name
     var found: [Condition] = []
     func add(
-      _ severity: Condition.Severity, _ code: Condition.Code, _ message: String?, remedy: String? = nil,
+      as severity: Condition.Severity? = nil, _ code: Condition.Code, _ message: String?, remedy: String? = nil,
       nodes: [String] = []
     ) {
-      if let message { found.append(Condition(severity, code, .service(name), message, remedy: remedy, nodes: nodes)) }
+      if let message {
+        found.append(Condition(as: severity, code, .service(name), message, remedy: remedy, nodes: nodes))
+      }
     }
     guard !serviceViews.byNode.isEmpty else {
-      return [Condition(.degraded, .serviceUnknown, .service(name), "the state of service \(name) is not known yet")]
+      return [Condition(.serviceUnknown, .service(name), "the state of service \(name) is not known yet")]
     }
-    if service.leader == nil { add(.critical, .serviceNoLeader, vacancy(of: service, configured)) }
+    if service.leader == nil { add(.serviceNoLeader, vacancy(of: service, configured)) }
     add(
-      .critical, .serviceDataLost, serviceViews.loss(in: name),
+      .serviceDataLost, serviceViews.loss(in: name),
       nodes: serviceViews.registeredLeader(of: name).map { [$0.text] } ?? [])
     for (node, message) in serviceViews.ownWrites(in: name) {
-      add(.critical, .serviceDataLost, message, nodes: [node.text])
+      add(.serviceDataLost, message, nodes: [node.text])
     }
     guard let leader = serviceViews.leader(of: name) else { return found }
-    add(.critical, .serviceCommitsBlocked, stalledCommits(service), nodes: [leader.text])
+    add(.serviceCommitsBlocked, stalledCommits(service), nodes: [leader.text])
     let leadersTime: Int64 = sources.now.unixNanoseconds + (sources.clocksAhead[leader]?.nanoseconds ?? 0)
     // The replicas' probes from before the leader's start are replaced within seconds.
     if let since = serviceViews[leader, name]?.sinceUnixNanoseconds,
@@ -39,33 +42,33 @@ extension ServiceSurvey {
       !serviceViews.replicasShutOut(in: name).isEmpty
     {
       add(
-        .critical, .servicePortClosed, "service \(name): no replica can reach the port of the leader \(leader)",
+        as: .critical, .servicePortClosed, "service \(name): no replica can reach the port of the leader \(leader)",
         remedy: "check its firewall", nodes: [leader.text])
     }
     let closed: [String] = serviceViews.closedPorts(of: name).map { String($0) }
     if !closed.isEmpty {
       add(
-        .critical, .servicePortClosed,
+        as: .critical, .servicePortClosed,
         "service \(name): no member can reach TCP port \(closed.shortList) of the leader \(leader)",
         remedy: "check its firewall", nodes: [leader.text])
     }
     let cutOff: [String] = serviceViews.membersCutOff(from: leader, of: name).map(\.text)
     if !cutOff.isEmpty, !found.contains(where: { $0.code == .servicePortClosed }) {
       add(
-        .degraded, .servicePortClosed,
+        .servicePortClosed,
         "service \(name): on \(cutOff.shortList), the pool with `role: leader` does not reach \(leader) at the VIP",
         remedy: "check the firewall and the route to the VIP, or let the applications list the members' own addresses",
         nodes: cutOff)
     }
     if service.paused {
       add(
-        .degraded, .servicePaused, "service \(name) is paused: no node takes over if the leader fails",
+        .servicePaused, "service \(name) is paused: no node takes over if the leader fails",
         remedy: "run afloat resume \(name)")
     }
-    for words in copies(of: service, configured) { add(.degraded, .serviceFewReplicas, "service \(name): \(words)") }
+    for words in copies(of: service, configured) { add(.serviceFewReplicas, "service \(name): \(words)") }
     for member in service.members {
       for words in agentProblems(of: member, service) + problems(of: member, service, configured) {
-        add(.degraded, .serviceMemberProblem, "service \(name): \(words)", nodes: [member.name])
+        add(.serviceMemberProblem, "service \(name): \(words)", nodes: [member.name])
       }
     }
     return found
@@ -199,7 +202,7 @@ extension ServiceSurvey {
     }
     return notes.map {
       Condition(
-        .warning, .serviceWarning, .service(service.name),
+        .serviceWarning, .service(service.name),
         "service \(service.name) on \($0.nodes.joined(separator: ", ")): \($0.text)", nodes: $0.nodes)
     }
   }

@@ -3,6 +3,7 @@
 internal import APIModel
 package import AgentKit
 internal import Control
+internal import Fitness
 internal import Primitives
 internal import Services
 internal import Settings
@@ -13,9 +14,9 @@ package struct ServiceSurvey {
 
   /// Adds the services and their conditions.
   package static func add(_ views: ServiceViews, to sources: inout APISources) {
-    sources.services = sources.configuration.services.map(ServiceSurvey(sources: sources, serviceViews: views).service)
+    sources.shown.services = sources.configuration.services.map(
+      ServiceSurvey(sources: sources, serviceViews: views).service)
     sources.conditions += ServiceSurvey(sources: sources, serviceViews: views).conditions
-    sources.handedOverServices = Set(views.byNode.values.joined().filter { $0.hasHandedOver == true }.map(\.name))
   }
 
   func isDead(_ node: String) -> Bool {
@@ -66,7 +67,33 @@ package struct ServiceSurvey {
       guard member.role != "leader" else { continue }
       shown.members[index].reason = reason(view, of: member, in: shown, service)
     }
+    shown.wasHandedOver = serviceViews.byNode.values.joined().contains { $0.name == name && $0.hasHandedOver == true }
+    shown.placement = placement(of: service, shown)
     return shown
+  }
+
+  /// Among replicas, a successor that may lack a write passes the lease on.
+  private func placement(of service: ServiceConfiguration, _ shown: APIService) -> APIPlacement {
+    let members: [String: APIServiceMember] = shown.members.reduce(into: [:]) { $0[$1.name] = $1 }
+    let contenders: [Contender] = sources.configuration.leaders(of: service).map { node in
+      let member: APIServiceMember? = members[node.text]
+      var one: Contender = Contender(
+        node,
+        priority: Preference.priority(
+          vip: LeasedService.slotName(of: service.name), node: node, prefer: service.prefer),
+        isHealthy: member?.fit == true && member?.counts != false && !service.postgresql.neverPromoted.contains(node))
+      if sources.drains.contains(where: { $0.node == node.text }) {
+        one.exclude(.drained, isLastResort: service.hasCopies && service.isAutomatic)
+      }
+      if isDead(node.text) { one.exclude(.unreachable) }
+      return one
+    }
+    let leader: NodeName? = shown.leader.flatMap { NodeName($0) }
+    return Placement(holder: leader, contenders, keepsMajority: sources.view.hasMajority(without: leader)).shown {
+      one in
+      one.reason == .ineligible
+        ? members[one.name.text].map { $0.reason.isEmpty ? "it is no synchronous replica" : $0.reason } : nil
+    }
   }
 
   private func part(

@@ -172,6 +172,7 @@ package struct RollingRun: Sendable {
     case .ours: enter(.draining, index, now)
     case .foreign(let author): skip(index, drainedBy: author, now)
     case .absent:
+      record.targets[index].vips = Set((record.targets[index].vips ?? []) + sight.vips).sorted()
       // Our other targets may fill `max_draining`, and they have time limits of their own.
       if underWay.contains(where: { $0.phase != .admitting }) { watches[index].since = now }
       let isDeciding = zip(record.targets, watches).contains { $0.phase == .admitting && $1.isBusy }

@@ -12,6 +12,8 @@ package struct RollingSight: Sendable {
   package var drain = Drain.absent
   /// Nil once it is drained.
   package var blocker: String?
+  /// The VIPs for which it is eligible.
+  package var vips: [String] = []
   package var isPastDeadline: Bool = false
   /// The UDP flows that the members have moved off it.
   package var movedFlows: Int = 0

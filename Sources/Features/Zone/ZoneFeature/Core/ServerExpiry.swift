@@ -65,6 +65,7 @@ final class ServerExpiry: AgentPart, ClusterReading {
       let register = orders.core.zone.register
       var order = APIZoneOrder(names: serials.filter(register.counts).compactMap { register.records[$0]?.name.text })
       order.by = "cluster.forget_after"
+      order.force = true
       if !order.names.isEmpty { _ = try? await orders.forget(order) }
     }
   }

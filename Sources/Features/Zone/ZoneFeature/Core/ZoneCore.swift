@@ -186,11 +186,11 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     sources.warn(.zoneWarning, .zone, zone.warnings)
     guard hasServers else { return }
     let summary = zoneView().summary
-    sources.zone = summary
+    sources.shown.zone = summary
     for member in deafUntil.withLock({ $0 }).filter({ $0.value > Clock.monotonic }).keys.sorted() {
       sources.conditions.append(
         Condition(
-          .degraded, .hostProblem, .node(member.text), "no joined server reaches \(member)",
+          .hostProblem, .node(member.text), "no joined server reaches \(member)",
           remedy: "open TCP port \(zone.plan.endpoint?.port ?? ZoneTerms.usualPort) on \(member)"))
     }
     guard summary.silent > 0 else { return }
@@ -198,7 +198,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     let list = (names + (summary.silent > names.count ? ["…"] : [])).joined(separator: ", ")
     sources.conditions.append(
       Condition(
-        .degraded, .serversUnreachable, .zone,
+        .serversUnreachable, .zone,
         "\(summary.silent) of \(summary.total) servers \(summary.silent == 1 ? "is" : "are") unreachable: \(list)",
         nodes: names))
   }

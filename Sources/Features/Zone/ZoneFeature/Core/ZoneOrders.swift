@@ -84,12 +84,13 @@ actor ZoneOrders: AgentPart, ClusterReading {
       let labels = try Self.checked(records[index].labels.value.filter { !order.remove.contains($0) } + order.add)
       records[index].labels.set(labels, core.zoneStamp)
     }
+    let forced: [String] = try admit(order, records) { $0.labelled.map { order.remove.contains($0.label) } ?? false }
     let missing = await core.record(RegisterPart(records: records))()
     let change = (order.add.map { "+\($0)" } + order.remove.map { "-\($0)" }).joined(separator: " ")
     controls.record(
       "zone_labelled", subject: order.names.shortList, cause: "\(change), by \(order.by ?? "an operator")")
     var warnings = order.remove.filter { !before.contains($0) }.map { "none of these servers had the label \($0)" }
-    warnings += emptiedPools(by: before) + Self.words(missing)
+    warnings += forced + emptiedPools(by: before) + Self.words(missing)
     if missing.contains(where: { $0.fault == nil }) {
       warnings.append(
         "if the labels of these servers are also changed on an unreachable member, this change may be overwritten")
@@ -100,6 +101,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
   func forget(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
     let records = try core.servers(order.names)
     let names = records.map(\.name)
+    let forced: [String] = try admit(order, records) { $0.labelled != nil }
     let ends = zone.register.ending(names, at: Clock.unixNanoseconds)
     let kept = try await keepOutOfPools(names)
     let missing = await core.record(ends)()
@@ -117,7 +119,17 @@ actor ZoneOrders: AgentPart, ClusterReading {
     }
     return APIZoneAnswer(
       names: names.map(\.text),
-      warnings: kept + emptiedPools(by: Set(records.flatMap(\.labels.value))) + Self.words(missing))
+      warnings: forced + kept + emptiedPools(by: Set(records.flatMap(\.labels.value))) + Self.words(missing))
+  }
+
+  /// The preflight for servers that leave these pools. Returns warnings.
+  private func admit(_ order: APIZoneOrder, _ servers: [ServerRecord], leaving: (PoolConfiguration) -> Bool) throws
+    -> [String]
+  {
+    var forecast: Forecast = Forecast(core.drainView)
+    let names: Set<NodeName?> = Set(servers.map(\.name))
+    forecast.takeOut { leaving($0) && names.contains($1.member) }
+    return try RiskJudge(.order, isForced: order.force == true).judge(forecast.risks)
   }
 
   /// Warnings about the pools of these labels whose remaining servers are all drained or down.
@@ -185,8 +197,13 @@ actor ZoneOrders: AgentPart, ClusterReading {
         }
         return .undrained(answer: answer)
       case .leave:
-        let warnings = try await forget(APIZoneOrder(names: [name.text])).warnings
-        return .left(warnings: warnings.isEmpty ? nil : warnings)
+        do {
+          let warnings = try await forget(APIZoneOrder(names: [name.text])).warnings
+          return .left(warnings: warnings.isEmpty ? nil : warnings)
+        } catch let refusal as Refusal where refusal.body.override != nil {
+          throw Refusal(
+            .conflict, refusal.cause, advice: "to override that, run afloat forget \(name) --force on a core member")
+        }
       case .show:
         return .shown(
           server: core.zoneView(only: name).rows([record])[0], drain: core.drainView.drains(only: name).first)

@@ -17,7 +17,7 @@ package enum OverdueReboots {
     return overdue.sorted { $0.key < $1.key }.map { name, drain in
       let state = drain.untilReboot ? "has not finished that reboot" : "is still unhealthy"
       return Condition(
-        .degraded, .rebootOverdue, .node(name.text),
+        .rebootOverdue, .node(name.text),
         "\(name) was drained for a reboot more than \(minutes) minutes ago, and \(state)",
         remedy: "check that machine; to keep it out of service, run `afloat drain \(name) --reason TEXT`",
         nodes: [name.text])

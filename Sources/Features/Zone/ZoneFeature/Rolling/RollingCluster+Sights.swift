@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -69,10 +70,28 @@ extension RollingCluster {
     if bindsOfVIPs?.isEmpty == false, plan.cluster.members.count > 1 {
       sight.settling = max(sight.settling, ListenerProbe.firstVerdict)
     }
+    addVIPs(of: target, to: &sight)
     // Another voter may have failed since the drain was admitted.
     do { try keepMajority(without: name) } catch { sight.blocker = "\(error)" }
     return sight
   }
+
+  /// Requirements on Afloat's own processes and pools count only after the drain, which may fail them itself.
+  private func addVIPs(of target: RollingTarget, to sight: inout RollingSight) {
+    for vip in electedVIPs {
+      guard let own: Contender = placement(of: vip)[target.name] else { continue }
+      if own.isEligible { sight.vips.append(vip.name) }
+      // The run may have removed the VIP from that node's file.
+      guard target.vips?.contains(vip.name) == true, own.isGraded else { continue }
+      let cause: String = "for VIP \(vip.name), it \(own.predicate(.requirements, requires: vip.requires))"
+      if !own.grades.bad.isDisjoint(with: vip.outsideChecks) { sight.ailment = sight.ailment ?? cause }
+      if target.phase == .undraining, !own.isEligible { sight.idleCause = sight.idleCause ?? cause }
+      sight.settling = max(
+        sight.settling, min(vip.requires.map(\.kind.detectionTime).max() ?? .zero, Self.longestSettling))
+    }
+  }
+
+  private static let longestSettling: TimeSpan = .seconds(30)
 
   private func addChecks(of node: NodeName, _ progress: DrainProgress, to sight: inout RollingSight) {
     let ordered = intents.servers

@@ -82,10 +82,10 @@ actor RollingKeeper: AgentPart {
   func contribute(to sources: inout APISources) {
     sources.warn(.stateNotStored, .agent, warning)
     guard current?.run.state.isOver == false, let run = try? show(after: .max) else { return }
-    sources.rolling = run
+    sources.shown.rolling = run
     guard run.state == .stopped else { return }
     let failed = run.nodes.filter { $0.note != nil }.map(\.name)
-    sources.conditions.append(Condition(.degraded, .rollingStopped, .cluster, run.summary, nodes: failed))
+    sources.conditions.append(Condition(.rollingStopped, .cluster, run.summary, nodes: failed))
   }
 
   // MARK: Requests

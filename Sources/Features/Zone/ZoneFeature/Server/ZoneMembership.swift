@@ -46,23 +46,23 @@ actor ZoneMembership: AgentPart, DrainControl {
 
   func contribute(to sources: inout APISources) {
     sources.warn(.zoneWarning, .zone, (last?.warnings ?? []) + [fault].compactMap { $0 })
-    sources.membership = shown
-    guard let membership = sources.membership else {
+    sources.shown.membership = shown
+    guard let membership = sources.shown.membership else {
       guard sources.configuration.isOfBareServer else { return }
       return sources.conditions.append(
-        Condition(.critical, .noZone, .zone, "this node has not joined a zone and has no configuration"))
+        Condition(.noZone, .zone, "this node has not joined a zone and has no configuration"))
     }
     let deaf = membership.core.filter { $0.fault != nil }.map(\.name)
     if deaf.count == membership.core.count {
       sources.conditions.append(
-        Condition(.critical, .coreUnreachable, .zone, "this server cannot reach any core member", nodes: deaf))
+        Condition(as: .critical, .coreUnreachable, .zone, "this server cannot reach any core member", nodes: deaf))
     } else if !deaf.isEmpty {
       let message = "this server cannot reach \(deaf.shortList)"
-      sources.conditions.append(Condition(.degraded, .coreUnreachable, .zone, message, nodes: deaf))
+      sources.conditions.append(Condition(.coreUnreachable, .zone, message, nodes: deaf))
     }
     sources.conditions += sources.drains.map {
       Condition(
-        .degraded, .serverDrained, .node($0.node), "\($0.node) is \($0.phase == .drained ? "drained" : "being drained")"
+        .serverDrained, .node($0.node), "\($0.node) is \($0.phase == .drained ? "drained" : "being drained")"
       )
     }
   }

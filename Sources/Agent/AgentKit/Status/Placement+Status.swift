@@ -1,0 +1,105 @@
+// The placement of a VIP by this node's elector, and its reasons as messages.
+
+package import APIModel
+package import Control
+package import Fitness
+internal import Intents
+package import Primitives
+
+extension NodeView {
+  /// - Parameter drained: the elector learns of a drain only with that member's next heartbeat.
+  package func placement(
+    of vip: VIPConfiguration, at node: NodeName, among members: [MemberConfiguration], drained: [NodeName] = []
+  )
+    -> Placement
+  {
+    guard let elector, let status: VIPStatus = elector.vips.first(where: { $0.name == vip.name }) else {
+      return Placement(holder: nil, [])
+    }
+    let unlinked: [Set<NodeName?>] = links.known(to: node).filter { !$0.isHeard }.map { [$0.hearer, $0.other] }
+    let contenders: [Contender] = elector.members.enumerated().compactMap { place, member in
+      guard members.contains(where: { $0.name == member.name && $0.role == .voter }) else { return nil }
+      var one: Contender = Contender(
+        member.name, priority: status.priorities?[place] ?? 0, isHealthy: status.eligible.contains(member.name),
+        grades: status.grades.flatMap { Grades(packed: $0[place]) })
+      if member.state == .starting, one.reason != nil {
+        one.exclude(member.configurationDigest == nil ? .unreachable : .starting)
+      }
+      if member.draining || drained.contains(member.name) { one.exclude(.drained) }
+      if member.state == .dead { one.exclude(.unreachable) }
+      let differs: Bool =
+        status.otherAddresses.contains(member.name) != status.otherAddresses.contains(status.holder ?? member.name)
+      one.handoverObstacle =
+        unlinked.contains([member.name, status.holder]) ? .unlinked : differs ? .otherAddresses : nil
+      return one
+    }
+    return Placement(
+      holder: status.holder, contenders,
+      keepsMajority: vip.servers != .leaseHolder || hasMajority(without: status.holder),
+      isPair: elector.members.count { $0.state != .dead } <= 2)
+  }
+
+  package func hasMajority(without node: NodeName?) -> Bool {
+    guard let status: VotersStatus = elector?.voters else { return false }
+    return 2 * status.voters.count { $0 != node && !(status.silent + status.uncounted).contains($0) }
+      > status.voters.count
+  }
+}
+
+extension ClusterReading {
+  package func placement(of vip: VIPConfiguration) -> Placement {
+    controls.view.placement(of: vip, at: plan.node, among: plan.cluster.members, drained: Array(intents.drains.keys))
+  }
+
+  /// A service's VIP follows its leader instead.
+  package var electedVIPs: [VIPConfiguration] {
+    let plan: ClusterPlan = plan
+    return plan.cluster.vips.filter { vip in !plan.services.contains { $0.vip == vip.name } }
+  }
+}
+
+extension Contender {
+  /// Goes on after the member's name.
+  package func predicate(_ reason: Placement.Reason, requires: [Requirement] = []) -> String {
+    let check: String = Checks.named.first { !grades.faults.isDisjoint(with: $0.check) }?.name ?? ""
+    let unmet: Int? = requires.indices.prefix(7).first { grades.bad.contains(.requirement($0)) }
+    return switch reason {
+    case .unreachable: "is unreachable"
+    case .starting: "is starting"
+    case .drained: "is drained (run afloat undrain first)"
+    case .noMajority: "would have no majority without the holder"
+    case .unlinked: "and the holder do not receive each other's heartbeats"
+    case .otherAddresses: "has a file that gives the VIP different addresses (`afloat status` shows the difference)"
+    case .beaten: grades.bad.pathFault.map { "\($0.predicate) (\($0.remedy))" } ?? "fails the check `\(check)`"
+    case .requirements, .ineligible:
+      (unmet.map { "fails the requirement `\(requires[$0].words)`" } ?? "reports itself ineligible")
+        + " (run afloat vips on \(name) for the cause)"
+    }
+  }
+}
+
+extension Placement {
+  /// - Parameter cause: a better message than the predicate, or nil.
+  package func shown(requires: [Requirement] = [], cause: (Contender) -> String?) -> APIPlacement {
+    APIPlacement(
+      successors: successors.map(\.text),
+      excluded: contenders.compactMap { one in
+        exclusion(of: one).map {
+          .init(
+            node: one.name.text, reason: $0.rawValue, cause: cause(one) ?? "it \(one.predicate($0, requires: requires))"
+          )
+        }
+      })
+  }
+
+  /// Nil if the holder would hand the VIP to this member.
+  package func obstacle(toMoveTo target: NodeName, requires: [Requirement]) -> String? {
+    guard let one: Contender = self[target] else {
+      return "that node is not eligible, as it is no voter (cluster.members)"
+    }
+    return (one.reason ?? one.handoverObstacle).map { reason in
+      let isFault: Bool = [.starting, .beaten, .requirements, .ineligible].contains(reason)
+      return "that node \(isFault ? "is not eligible now: it " : "")\(one.predicate(reason, requires: requires))"
+    }
+  }
+}

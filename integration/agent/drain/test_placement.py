@@ -1,0 +1,88 @@
+"""The status names the successors, and planned changes foresee a VIP without a holder."""
+
+import time
+from pathlib import Path
+
+from lab import wait_until
+
+FILE = "{file: @/ready}"
+
+
+def placement(agent):
+    return (agent.query("vips") or [{}])[0].get("placement", {})
+
+
+def refusal(agent, status, *words):
+    done = agent.afloat(*words)
+    assert done.returncode == status, done.stdout + done.stderr
+    return " ".join(done.stderr.split())
+
+
+def with_files(stage, nodes, **options):
+    """Each node has the file that its VIP requires."""
+    cluster = stage.cluster(nodes=nodes, start=False)
+    for agent in cluster.agents:
+        agent.write(cluster.configuration(vip_options={"requires": f"[{FILE.replace('@', agent.directory)}]", **options}))
+        Path(agent.directory, "ready").touch()
+    cluster.start()
+    wait_until(lambda: len(placement(cluster["n1"]).get("successors", [])) == nodes - 1, 20, "the successors")
+    cluster.give_time_to_settle()
+    return cluster
+
+
+def test_the_named_successor_takes_over_and_an_unfit_standby_refuses_the_drain(stage):
+    cluster = with_files(stage, 3, prefer="[n1, n3, n2]", failback="1s")
+    n1, n2, n3 = cluster.agents
+    wait_until(lambda: placement(n2) == {"successors": ["n3", "n2"], "excluded": []}, 10, "the order of `prefer`")
+    Path(n3.directory, "ready").unlink()
+    wait_until(lambda: placement(n1)["successors"] == ["n2", "n3"], 10, "n3 as the last resort")
+    assert [(one["node"], one["reason"]) for one in placement(n1)["excluded"]] == [("n3", "requirements")]
+    assert "if n1 fails, n2 takes VIP web" in n1.afloat("explain", "vip", "web").stdout
+    n1.kill()
+    assert cluster.wait_for_holder(other_than=n1) is n2
+    wait_until(lambda: n2.holder() == "n2", 10, "the status of n2")
+    assert "VIP web" in refusal(n2, 3, "drain", "n2")
+    assert n2.query("status")["drains"] == []
+
+
+def test_rolling_stops_at_a_member_that_loses_a_requirement_after_the_command(stage):
+    cluster = with_files(stage, 2, prefer="[n1, n2]")
+    n1, n2 = cluster.agents
+    done = n1.afloat("rolling", "--label", "core", "--timeout", "5s", "--", "rm", f"{n2.directory}/ready")
+    assert done.returncode == 4, done.stdout + done.stderr
+    assert "fails the requirement" in " ".join((done.stdout + done.stderr).split())
+    assert cluster.holders() == [n1]
+
+
+def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
+    cluster = stage.cluster(nodes=2, backends=2, vip_options={"requires": "[{pool: app, at_least: 2, strict: yes}]"})
+    n1 = cluster["n1"]
+    for words in (["maint"], ["drain"], ["weight", "0"]):
+        assert "VIP web would have no holder" in refusal(n1, 1, "server", "app/b1", *words)
+    assert n1.afloat("server", "app/b1", "weight", "5").returncode == 0
+
+    whole = cluster.configuration()
+    for file, cause in ((whole.replace("at_least: 2", "at_least: 3"), "would have no holder"), (whole.split("vips:")[0], "has no VIPs")):
+        n1.write(file)
+        assert cause in refusal(n1, 2, "reload")
+    n1.write(whole)
+
+    assert n1.afloat("server", "app/b1", "maint", "--force").returncode == 0
+    wait_until(lambda: cluster.holders() == [], 10, "the release")
+    wait_until(lambda: n1.holder() is None, 10, "a status without a holder")
+    assert n1.afloat("server", "app/b2", "maint").returncode == 0
+
+
+def test_an_outage_of_the_whole_pool_moves_nothing_although_the_holder_notices_it_first(stage):
+    check = "{http: /healthz, every: 1s, timeout: 300ms, fast: 100ms, down: 500ms}"
+    cluster = stage.cluster(nodes=2, backends=1, vip_options={"requires": "[{pool: app}]"}, pool_options={"check": check})
+    holder = cluster.wait_for_holder()
+    assert [one["requirement"] for one in holder.query("vips")[0]["requires"]][-1] == "balancer"
+    gains = sum(event["kind"] == "vip_gained" for agent in cluster.agents for event in agent.query("events"))
+    for _ in range(3):
+        cluster.backends[0].stop()
+        wait_until(lambda: all(agent.server_states() == {"b1": "down"} for agent in cluster.agents), 10, "the outage")
+        time.sleep(2)
+        cluster.backends[0].start()
+        wait_until(lambda: len(holder.query("vips")[0]["eligible"]) == 2, 10, "the recovery")
+    assert sum(event["kind"] == "vip_gained" for agent in cluster.agents for event in agent.query("events")) == gains
