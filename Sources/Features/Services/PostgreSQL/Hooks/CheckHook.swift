@@ -144,6 +144,8 @@ struct CheckHook {
     (report.start, report.holdsUserData) = (state.start, holdsUserData)
     if state.isLeader, !cluster.session.isInHurry, let reason = try cluster.roles.settingAgainstCopies(connection) {
       (report.commitsAlone, report.reason) = (true, reason)
+    } else if report.committed != nil, !report.flushed.isEmpty {
+      try? cluster.stateFile.update { $0.hadLoneCommits = false }
     }
     cluster.process.judgeDisk(&report)
     if let running = cluster.process.outdatedPort {
@@ -179,8 +181,7 @@ struct CheckHook {
       .term
     // The message shows that a term is in force, so it waits for the term's mark.
     if !cluster.session.isInHurry, cluster.terms.isLeading, mark == cluster.terms.term ?? mark {
-      report.committed = UInt64(
-        try connection.row("select pg_wal_lsn_diff(pg_logical_emit_message(true, 'afloat', ''), '0/0')")[0])
+      report.committed = UInt64(lsn: try connection.row("select pg_logical_emit_message(true, 'afloat', '')")[0])
     }
     let streams: [ReplicaNames.Stream] = try streams(connection)
     if cluster.terms.isLeading { try? cluster.roles.updateNames(of: streams) }

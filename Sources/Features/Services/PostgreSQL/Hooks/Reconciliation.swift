@@ -42,7 +42,6 @@ extension CheckHook {
       guard cluster.terms.isLeading, report.history?.stretches.last?.term?.node == cluster.terms.node else {
         return errors
       }
-      if !report.flushed.isEmpty { attempt { try cluster.stateFile.update { $0.hadLoneCommits = false } } }
       attempt { try cluster.process.checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
       attempt { try cluster.slots.inherit(connection) }

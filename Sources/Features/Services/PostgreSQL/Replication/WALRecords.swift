@@ -68,9 +68,7 @@ struct WALRecords {
       !seen && /desc: MESSAGE transactional, prefix "afloat"/ { print; seen = 1 }
       """
     let found = try records(in: range, managers: ["XLOG", "LogicalMessage"], filter: filter, mayBeEmpty: mayBeEmpty)
-    return (
-      found.filter { $0.manager == "XLOG" }.map(\.position), found.filter { $0.manager != "XLOG" }.map(\.position)
-    )
+    return (found.filter(\.isStop).map(\.position), found.filter { !$0.isStop }.map(\.position))
   }
 
   /// The last transaction that was committed or prepared, or the last decision on a prepared one.
@@ -81,28 +79,30 @@ struct WALRecords {
 
   /// - Parameter filter: a program for awk, because the lines of all records would be too many.
   private func records(in range: Range<UInt64>, managers: [String], filter: String, mayBeEmpty: Bool = false)
-    throws(HookEnd)
-    -> [(manager: Substring, position: UInt64)]
+    throws(HookEnd) -> [(isStop: Bool, position: UInt64)]
   {
-    let (size, history) = (wal.segmentSize, wal.history)
+    let (size, history, all) = (wal.segmentSize, wal.history, wal.segments)
     // `pg_waldump` reads garbage if its end lies right behind a page's header.
     let header: UInt64 = WALDirectory.pageHeaderSize(at: range.upperBound, size: size)
     let range = range.clamped(
       to: 0..<(range.upperBound - (range.upperBound % WALDirectory.pageSize == header ? header : 0)))
     // A timeline's first segment begins with a copy of the WAL before the switch.
     let bounds = [0] + history.switches.map { $0 / size * size } + [.max]
-    var found: [(Substring, UInt64)] = []
+    var found: [(Bool, UInt64)] = []
     for (index, timeline) in (history.ancestors + [history.timeline]).enumerated() {
       let part = range.clamped(to: bounds[index]..<max(bounds[index], bounds[index + 1]))
       guard !part.isEmpty else { continue }
-      let dump: [String] = [program] + arguments(timeline, part) + managers.map { "--rmgr=\($0)" }
       let isLast = part.upperBound == range.upperBound
+      // A record may reach into the segment of the switch, where the next timeline's search skips it.
+      let goesOn: Bool = !isLast && all.contains { $0.timeline == timeline && $0.start(size: size) == part.upperBound }
+      let end: UInt64 = goesOn ? min(history.switches[index], range.upperBound) : part.upperBound
+      let dump: [String] = [program] + arguments(timeline, part.lowerBound..<end) + managers.map { "--rmgr=\($0)" }
       for line in try output(of: dump, through: filter, mayFindNothing: mayBeEmpty || !isLast).split(separator: "\n") {
         let words = line.split { $0 == " " || $0 == "," }
         guard words.first == "rmgr:", let lsn = words.drop(while: { $0 != "lsn:" }).dropFirst().first,
-          let position = UInt64(lsn: lsn)
+          let position = UInt64(lsn: lsn), position < part.upperBound
         else { continue }
-        found.append((words[1], position))
+        found.append((words[1] == "XLOG", position))
       }
     }
     return found
