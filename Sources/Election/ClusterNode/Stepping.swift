@@ -63,11 +63,13 @@ extension NodeCore {
       return true
     case .quietening(let handover, let deadline):
       // A beaten or drained holder may hand over to a member that is only the last resort too.
-      let mustLeave: Bool = candidacies[vip, selfIndex].isBeaten || handover.cause == .drained(selfIndex)
-      if let to = handover.to,
-        !(members.isAlive(to)
-          && (candidacies[vip, to].eligible || mustLeave && candidacies[vip, to].knownGrades.isAvailable))
-      {
+      let own: Candidacy = candidacies[vip, selfIndex]
+      let mayTake: Bool? = handover.to.map { to in
+        let told: Candidacy = candidacies[vip, to]
+        return told.eligible || own.isBeaten && told.knownGrades.isAvailable
+          || handover.cause == .drained(selfIndex) && told.knownGrades.mayRelieve(own.knownGrades)
+      }
+      if let to = handover.to, !members.isAlive(to) || mayTake == false {
         vips[vip.value].phase = .holding
         effects.append(.handoverCancelled(vip))
         return true

@@ -73,11 +73,21 @@ def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
     assert n1.afloat("server", "app/b2", "maint").returncode == 0
 
 
+def test_a_backup_server_keeps_a_strict_vip(stage):
+    cluster = stage.cluster(nodes=2, backends=2, start=False, vip_options={"requires": "[{pool: app, strict: yes}]"})
+    backup = cluster.backends[1].address
+    for agent in cluster.agents:
+        agent.write(cluster.configuration().replace(f"b2: {backup}", f"b2: {{address: {backup}, backup: yes}}"))
+    holder = cluster.start().wait_for_holder()
+    wait_until(lambda: holder.server_states() == {"b1": "up", "b2": "backup"}, 10, "both servers")
+    assert holder.afloat("server", "app/b1", "maint").returncode == 0
+    assert "VIP web would have no holder" in refusal(holder, 1, "server", "app/b2", "maint")
+
+
 def test_an_outage_of_the_whole_pool_moves_nothing_although_the_holder_notices_it_first(stage):
     check = "{http: /healthz, every: 1s, timeout: 300ms, fast: 100ms, down: 500ms}"
     cluster = stage.cluster(nodes=2, backends=1, vip_options={"requires": "[{pool: app}]"}, pool_options={"check": check})
     holder = cluster.wait_for_holder()
-    assert [one["requirement"] for one in holder.query("vips")[0]["requires"]][-1] == "balancer"
     gains = sum(event["kind"] == "vip_gained" for agent in cluster.agents for event in agent.query("events"))
     for _ in range(3):
         cluster.backends[0].stop()

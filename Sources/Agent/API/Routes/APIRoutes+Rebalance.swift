@@ -26,8 +26,11 @@ extension APIRoutes {
       func placement() -> Placement {
         environment.controls.view.placement(of: vip, at: environment.node, among: configuration.cluster?.members ?? [])
       }
-      let (own, all): (UInt16, [Contender]) = (placement()[node.name]?.priority ?? 0, placement().contenders)
-      guard all.allSatisfy({ $0.reason != nil || $0.priority <= own }) else { continue }
+      // A remembered fault lowers the advertised priority, and this move ends that memory.
+      func rank(_ name: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: name, prefer: vip.prefer) }
+      guard placement().contenders.allSatisfy({ $0.reason != nil || rank($0.name) <= rank(node.name) }) else {
+        continue
+      }
       while placement()[node.name]?.reason != nil, Clock.monotonic < deadline {
         try await Task.sleep(for: .milliseconds(50))
       }

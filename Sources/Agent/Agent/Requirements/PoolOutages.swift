@@ -21,13 +21,22 @@ struct PoolOutages: Sendable {
     }
   }
 
-  /// `failing` has the pools that fail a requirement, by VIP. True if `mayBeShared` has changed.
-  mutating func follow(_ failing: [String: [String]], _ status: ElectorStatus, node: NodeName, now: Instant) -> Bool {
-    let passing: Set<String> = Set(status.vips.filter { $0.eligible.contains { $0 != node } }.map(\.name))
+  /// `failing` has the pool of each failed requirement, by VIP. True if `mayBeShared` has changed.
+  mutating func follow(_ failing: [String: [Checks: String]], _ status: ElectorStatus, node: NodeName, now: Instant)
+    -> Bool
+  {
+    let passing: Set<String> = Set(
+      status.vips.filter { vip in
+        vip.eligible.contains { $0 != node }
+          || status.grades(for: vip).contains {
+            $0.member != node && $0.grades.isAvailable
+              && !$0.grades.good.isDisjoint(with: Checks((failing[vip.name] ?? [:]).keys))
+          }
+      }.map(\.name))
     faults.follow(failing: Set(failing.keys), passingElsewhere: passing, now: now)
     shared = Set(failing.keys.filter { shared.contains($0) || !passing.contains($0) })
     let lasting: [String] = failing.keys.filter { vip in
-      let lags: [TimeSpan] = (failing[vip] ?? []).compactMap { checks[$0] }.map { check in
+      let lags: [TimeSpan] = (failing[vip] ?? [:]).compactMap { checks[$0.value] }.map { check in
         max(check.every + check.fast * Int64(check.fall), shared.contains(vip) ? check.down : .zero) + check.timeout
       }
       return faults.lasting(lags.max() ?? .zero, now: now).contains(vip)

@@ -74,10 +74,10 @@ package struct RequirementBook: Sendable {
 
   /// True if the elector has to be told anew.
   mutating func note(_ status: ElectorStatus, of node: NodeName, now: Instant) -> Bool {
-    let failing: [String: [String]] = vips.reduce(into: [:]) { all, vip in
-      for case .pool(let name, let count) in vip.requires.map(\.kind)
+    let failing: [String: [Checks: String]] = vips.reduce(into: [:]) { all, vip in
+      for case (let index, .pool(let name, let count)) in vip.requires.map(\.kind).enumerated()
       where answers[.pool(name, atLeast: count)]?.met == false {
-        all[vip.name, default: []].append(name)
+        all[vip.name, default: [:]][.requirement(index)] = name
       }
     }
     let hasOwnOutages: Bool = outages.follow(failing, status, node: node, now: now)

@@ -65,9 +65,12 @@ extension SupervisorLoop {
 
   func tellStandings(isNews: Bool) {
     guard isNews else { return }
+    // A holder that is ineligible without a failed check would hand over, so a recovery goes before the checks.
+    var changes: [VIPStanding] = requirements.changes()
+    let split: Int = changes.partition { !$0.eligible || requirements.facts.told[$0.vip] == nil }
+    if split > 0 { tellElector(.standings(Array(changes[..<split]))) }
     tellChecks()
-    let changes = requirements.changes()
-    if !changes.isEmpty { tellElector(.standings(changes)) }
+    if split < changes.count { tellElector(.standings(Array(changes[split...]))) }
     let (shown, obstructed) = (requirements.shown, requirements.obstructedVIPs)
     supervisor.board.update { ($0.requirements, $0.obstructedVIPs) = (shown, obstructed) }
   }

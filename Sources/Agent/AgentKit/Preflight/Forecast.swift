@@ -51,6 +51,14 @@ package struct Forecast: Sendable {
       where names.contains(server.name) || pool.discovery != nil && leaves(pool, server.configuration) {
         after.states[index].servers[place].state = .drain
       }
+      // A backup server takes clients only while no other does.
+      let backups: Set<String> = Set(pool.servers.filter(\.isBackup).map(\.name))
+      let servers: [ServerStatus] = after.states[index].servers
+      let hasOther: Bool = servers.contains { $0.state == .up && $0.weight > 0 && !backups.contains($0.name) }
+      for (place, server) in servers.enumerated()
+      where backups.contains(server.name) && [.up, .backup].contains(server.state) {
+        after.states[index].servers[place].state = hasOther ? .backup : .up
+      }
     }
   }
 

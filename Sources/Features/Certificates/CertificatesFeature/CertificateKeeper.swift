@@ -116,7 +116,7 @@ final class CertificateKeeper: AgentPart {
   private func tellObstacles(after change: (inout MissingCertificates) -> Void = { _ in }) {
     missing.withLock { missing in
       change(&missing)
-      if let plan = context.cluster?.plan, let facts = missing.news(plan) {
+      if let plan = context.cluster?.plan, let facts = missing.news(plan, vips: context.board.configuration.vips) {
         context.controls.setFacts(facts, from: .tlsFiles)
       }
     }

@@ -10,11 +10,11 @@ struct MissingCertificates {
   var acmeNames: [String: [String]] = [:]
   private var told: [String: CheckFacts] = [:]
 
-  /// Nil if nothing has changed.
-  mutating func news(_ plan: ClusterPlan) -> [String: CheckFacts]? {
+  /// Nil if nothing has changed. The plan lacks the `vips` before an adoption.
+  mutating func news(_ plan: ClusterPlan, vips: [VIPConfiguration]) -> [String: CheckFacts]? {
     let bare: [ListenerConfiguration] = (plan.balancer?.listeners ?? []).filter { bareListeners.contains($0.name) }
     var facts: [String: CheckFacts] = [:]
-    for vip in plan.cluster.vips where vip.needsBalancer {
+    for vip in plan.cluster.vips.isEmpty ? vips : plan.cluster.vips where vip.needsBalancer {
       let names: [String] =
         bare.filter { $0.receives(at: vip) }.map { "listener \($0.name)" } + (acmeNames[vip.name] ?? [])
       let more: String = names.count > 1 ? " and \(names.count - 1) more" : ""
