@@ -170,6 +170,7 @@ let targets: [[Target]] = [
     [
       module("Intents", ["Primitives"]),
       module("Templates"),
+      module("FirewallRules", ["Kernel", "Primitives"], optimized: .forSize),
       module(
         "Settings",
         [
@@ -205,7 +206,8 @@ let targets: [[Target]] = [
       module(
         "Agent",
         [
-          "API", "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Gate", "Intents", "Kernel",
+          "API", "APIModel", "AgentKit", "Control", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents",
+          "Kernel",
           "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -214,7 +216,8 @@ let targets: [[Target]] = [
       tests(
         "AgentTests",
         [
-          "API", "APIModel", "Agent", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "Primitives",
+          "API", "APIModel", "Agent", "AgentKit", "Control", "Cryptography", "FirewallRules", "Intents", "Kernel",
+          "Primitives",
           "Quorum", "Settings", "TLS", .product(name: "Logging", package: "swift-log"),
         ]),
     ]),
@@ -398,7 +401,11 @@ let targets: [[Target]] = [
     [
       module("Migration", ["Primitives"], optimized: .never),
       module(
-        "Doctor", ["APIModel", "BGP", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
+        "Doctor",
+        [
+          "APIModel", "BGP", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography",
+          "Control",
+        ],
         optimized: .never),
       module(
         "Commands",
@@ -409,7 +416,7 @@ let targets: [[Target]] = [
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], optimized: .never),
       tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
-      tests("DoctorTests", ["APIModel", "Doctor", "Control", "Kernel", "Settings", "Primitives"]),
+      tests("DoctorTests", ["APIModel", "Doctor", "Control", "FirewallRules", "Kernel", "Settings", "Primitives"]),
       tests(
         "CommandsTests",
         [

@@ -25,7 +25,7 @@ vips:
         fall: 3                    # default: consecutive failures that make the node ineligible
       - {process: nginx}           # a process of this name must be running
       - {unit: haproxy}            # this systemd unit must be active
-      - {port: 53/udp}             # a program must listen there
+      - {port: 53/udp, at_vip: yes}               # a program must listen there, and not only on another interface
       - {file: /run/app/ready, strict: yes}       # strict: if no node has the file, the VIP has no holder
     on_change: /usr/local/bin/vip-changed         # runs when this node gains or loses the VIP
 

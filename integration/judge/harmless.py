@@ -2,6 +2,7 @@
 
 import contextlib
 import socket
+import struct
 import time
 from collections.abc import Iterator
 from functools import partial
@@ -9,7 +10,7 @@ from random import Random
 
 from judge import firewalls, links
 from judge.faults import both_ways, drop, is_cut_off
-from judge.network import filtering, inside, ip, pings
+from judge.network import filtering, inside, ip, is_filtered, pings
 from judge.rows import Disturbance, Environment, Row, Targets
 from judge.scene import SOURCES, Node, Scene
 from judge.traits import Trait
@@ -21,6 +22,9 @@ SCANNED_PORTS = [*range(1, 1025), *range(7070, 7090)]
 # Spanning tree blocks a new port for a while.
 LATE_PORT_SECONDS = 10
 SECONDS_BETWEEN_STEPS = 10
+# A round of probes and its two confirmations fall into this time.
+PROBE_SECONDS = 30
+FLOOD_COUNT = 5000
 
 
 def limit_pings(scene: Scene, match: str, expected: range) -> bool:
@@ -72,6 +76,29 @@ def port_scan(scene: Scene, _: Node) -> Iterator[bool]:
     yield scene.port in at_vip and all(7076 in ports for ports in at_nodes)
 
 
+def restrict_peers(scene: Scene, node: Node, limit: str) -> Iterator[bool]:
+    """The node's firewall stops the other members at the port, as fail2ban or `ufw limit` would."""
+    peers = [one.host for one in scene.nodes if one is not node]
+    rule = f"ip saddr {{ {', '.join(one.address for one in peers)} }} tcp dport {scene.port} tcp flags syn {limit} drop"
+    with filtering(node.host.namespace, "inet", "input", [rule]):
+        time.sleep(PROBE_SECONDS)
+        yield any(is_filtered(peers[0], node.host.address, scene.port) for _ in range(3))
+
+
+def syn_flood(scene: Scene, _: Node) -> Iterator[bool]:
+    """For 10 s, SYNs arrive from forged addresses of the clients' network."""
+    random, sent, network = Random(1), 0, socket.inet_aton(SOURCES[4][0])[:3]
+    with scene.router.socket(socket.SOCK_RAW, socket.AF_INET, socket.IPPROTO_RAW) as raw:
+        for _round in range(FLOOD_COUNT):
+            source, vip = network + bytes([random.randrange(200, 255)]), socket.inet_aton(scene.vip)
+            segment = struct.pack("!HHIIBBH", random.randrange(1024, 65536), scene.port, 1, 0, 0x50, 2, 512)
+            total = sum(struct.unpack("!14H", source + vip + struct.pack("!HH", 6, 20) + segment))
+            segment += struct.pack("!HH", -total % 0xFFFF, 0)
+            sent += bool(raw.sendto(struct.pack("!BBHHHBBH4s4s", 0x45, 0, 40, 0, 0, 64, 6, 0, source, vip) + segment, (scene.vip, 0)))
+            time.sleep(10 / FLOOD_COUNT)
+    yield sent == FLOOD_COUNT
+
+
 def loses_some(scene: Scene, node: Node) -> bool:
     return any(pings(scene.router, node.host.address, 50) < 50 for _ in range(20))
 
@@ -121,6 +148,10 @@ HARMLESS: dict[str, Row] = {
     "jumbo": Environment(jumbo_frames),
     "policy-routing": Environment(policy_routing, unless=ROUTED),
     "scan": Disturbance(port_scan, targets=Targets.CLUSTER),
+    "flood": Disturbance(syn_flood, targets=Targets.CLUSTER, needs=Trait.BALANCER, unless=ROUTED),
+    "ban": Disturbance(partial(restrict_peers, limit=""), needs=Trait.BALANCER, unless=Trait.DIRECT | Trait.OLDER),
+    "rate-limit": Disturbance(partial(restrict_peers, limit="limit rate over 1/minute burst 1 packets"), targets=Targets.HOLDER,
+                              needs=Trait.BALANCER, unless=Trait.DIRECT | Trait.OLDER),
     "slight-loss": Disturbance(drop(both_ways("numgen random mod 100 < 1"), loses_some), targets=Targets.HOLDER),
     "late-port": Disturbance(late_port, may_alert=True, swaps_roles=True, targets=Targets.STANDBY),
     "wrong-clock": Disturbance(wrong_clock, may_alert=True, swaps_roles=True, targets=Targets.STANDBY),

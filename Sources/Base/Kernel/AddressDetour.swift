@@ -18,11 +18,10 @@ package struct AddressDetour: Sendable {
   }
 
   static let mainTable: UInt32 = 254
-  private static let anyTable: UInt32 = 0
   private static let localTable: UInt32 = 255
   private static let table: UInt32 = 7076
-  /// The priorities of the rules. The last one keeps the host's other rules from taking packets that arrive.
-  private enum Rule: UInt32, CaseIterable { case exception = 1, detour, delivery }
+  /// The rules in their order. The last one keeps the host's other rules from taking packets that arrive.
+  private enum Rule: UInt32, CaseIterable { case exception, detour, delivery }
   /// Each exception is a rule that the host's route lookups pass. An address with more local clients gets no detour.
   package static let maximumExceptionCount = 1_024
 
@@ -35,11 +34,16 @@ package struct AddressDetour: Sendable {
   /// A change must keep the case.
   package var way: Way
   package private(set) var exempted: Set<UInt16> = []
+  /// The rules stand right before the host's own. The kernel gives a new rule the priority below the first, so low numbers here
+  /// would change the order of other programs' later rules.
+  private let firstPriority: UInt32
 
   package init(_ address: InterfaceAddress, way: Way, networks: [AddressPrefix]) {
     self.networks = Array(networks.prefix(Self.maximumNetworkCount))
     self.address = address
     self.way = way
+    let count: UInt32 = UInt32(Rule.allCases.count)
+    firstPriority = max(afloat_first_rule_priority(address.prefix.address.family.rawValue), count + 1) - count
   }
 
   private var family: IPAddress.Family { address.prefix.address.family }
@@ -111,11 +115,10 @@ package struct AddressDetour: Sendable {
 
   /// The unspecified address stands for all of its family.
   private static func removeRules(for address: IPAddress, on netlink: borrowing NetlinkConnection) {
-    for var rule in Rule.allCases.map({ rule($0, for: address, table: anyTable) }) {
-      rule.is_own = 0
-      for _ in 0..<64 * maximumExceptionCount {
-        guard afloat_netlink_change_rule(netlink.connection, 0, &rule) == 0 else { break }
-      }
+    var rule: afloat_host_rule = afloat_host_rule()
+    (rule.family, rule.address) = (address.family.rawValue, address.raw)
+    for _ in 0..<64 * maximumExceptionCount {
+      guard afloat_netlink_change_rule(netlink.connection, 0, &rule) == 0 else { break }
     }
   }
 
@@ -131,14 +134,9 @@ package struct AddressDetour: Sendable {
   }
 
   private func rule(_ kind: Rule) -> afloat_host_rule {
-    Self.rule(kind, for: address.prefix.address, table: table(of: kind))
-  }
-
-  private static func rule(_ kind: Rule, for address: IPAddress, table: UInt32) -> afloat_host_rule {
     afloat_host_rule(
-      family: address.family.rawValue, is_own: kind == .detour ? 1 : 0, source_length: 0, address: address.raw,
-      source: afloat_raw_address(), source_port: 0,
-      priority: kind.rawValue, table: table)
+      family: family.rawValue, is_own: kind == .detour ? 1 : 0, source_length: 0, address: address.prefix.address.raw,
+      source: afloat_raw_address(), source_port: 0, priority: firstPriority + kind.rawValue, table: table(of: kind))
   }
 
   private func check(_ code: Int32, tolerating tolerated: Int32 = 0) throws(SystemError) {

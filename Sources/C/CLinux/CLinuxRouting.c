@@ -8,6 +8,7 @@
 #include <linux/fib_rules.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tcp.h>
+#include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <linux/rtnetlink.h>
@@ -52,12 +53,52 @@ int afloat_netlink_change_rule(struct afloat_netlink *connection, int adds, cons
   if (code >= 0 && length) code = nla_put(message, FRA_DST, length, rule->address.bytes);
   if (code >= 0 && rule->source_length) code = nla_put(message, FRA_SRC, length, rule->source.bytes);
   if (code >= 0 && rule->is_own) code = nla_put_string(message, FRA_IIFNAME, "lo");
-  if (code >= 0) code = nla_put_u32(message, FRA_PRIORITY, rule->priority);
+  if (code >= 0 && adds) code = nla_put_u32(message, FRA_PRIORITY, rule->priority);
   if (code >= 0) code = nla_put_u32(message, FRA_TABLE, rule->table);
   if (code >= 0) code = nla_put_u8(message, FRA_PROTOCOL, AFLOAT_ADDRESS_PROTOCOL);
   if (code >= 0 && rule->source_port) code = nla_put_u8(message, FRA_IP_PROTO, IPPROTO_TCP);
   if (code >= 0 && rule->source_port) code = nla_put(message, FRA_SPORT_RANGE, sizeof ports, &ports);
   return afloat_netlink_request(connection, message, code);
+}
+
+// Sends one request on a socket of its own. The result is 0 after an error.
+static uint32_t ask_number(int protocol, int type, int flags, void *body, size_t size, nl_recvmsg_msg_cb_t take) {
+  uint32_t number = 0;
+  struct nl_sock *socket = nl_socket_alloc();
+  if (!socket) return 0;
+  nl_socket_disable_auto_ack(socket);
+  int code = nl_connect(socket, protocol);
+  if (code >= 0) code = nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, take, &number);
+  if (code >= 0) code = nl_send_simple(socket, type, flags, body, size);
+  if (code >= 0) code = nl_recvmsgs_default(socket);
+  nl_socket_free(socket);
+  return code >= 0 ? number : 0;
+}
+
+static int take_priority(struct nl_msg *message, void *context) {
+  uint32_t *first = context;
+  struct nlattr *all[FRA_MAX + 1];
+  if (nlmsg_parse(nlmsg_hdr(message), sizeof(struct fib_rule_hdr), all, FRA_MAX, NULL) < 0 || !all[FRA_PRIORITY]) return NL_SKIP;
+  if (all[FRA_PROTOCOL] && nla_get_u8(all[FRA_PROTOCOL]) == AFLOAT_ADDRESS_PROTOCOL) return NL_SKIP;
+  // The kernel lists the rules in their order.
+  if (!*first) *first = nla_get_u32(all[FRA_PRIORITY]);
+  return NL_OK;
+}
+
+uint32_t afloat_first_rule_priority(uint8_t family) {
+  struct fib_rule_hdr body = {.family = family == 6 ? AF_INET6 : AF_INET};
+  return ask_number(NETLINK_ROUTE, RTM_GETRULE, NLM_F_DUMP, &body, sizeof body, take_priority);
+}
+
+static int take_generation(struct nl_msg *message, void *context) {
+  struct nlattr *found = nlmsg_find_attr(nlmsg_hdr(message), sizeof(struct nfgenmsg), NFTA_GEN_ID);
+  if (found) *(uint32_t *)context = ntohl(nla_get_u32(found));
+  return NL_OK;
+}
+
+uint32_t afloat_nftables_generation(void) {
+  struct nfgenmsg body = {.nfgen_family = AF_UNSPEC, .version = NFNETLINK_V0};
+  return ask_number(NETLINK_NETFILTER, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETGEN, 0, &body, sizeof body, take_generation);
 }
 
 struct listing {

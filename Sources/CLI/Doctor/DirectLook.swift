@@ -1,6 +1,7 @@
 // A server of direct listeners: it must accept packets for the VIPs, and never claim a VIP by ARP.
 
 internal import Control
+internal import FirewallRules
 internal import Kernel
 package import Primitives
 internal import Settings
@@ -21,7 +22,7 @@ package enum DirectLook {
     let needed: [FirewallFlow] = flows(served) { network.links(to: $0).first?.link.name }
     return judge(network, vips: served.flatMap(\.bind).map(\.endpoint.address), hostScoped: hostScoped())
       + rules.findings
-      + FirewallLook.managed(firewall.findings(about: needed), needed.map(\.packet), firewall, FirewallLook.ask)
+      + FirewallLook.managed(firewall.findings(about: needed), needed.map(\.packet), firewall, HostFirewall.ask)
   }
 
   /// For a voter that is a server itself.
@@ -63,10 +64,8 @@ package enum DirectLook {
 
   /// The IPv4 addresses of scope host; nil if they cannot be read.
   static func hostScoped() -> [IPAddress]? {
-    guard let ip = FirewallLook.tool("ip"),
-      let output = try? FirewallLook.run(ip, ["-o", "-4", "address", "show", "scope", "host"])
-    else { return nil }
-    return String(decoding: output, as: UTF8.self).split { " /".contains($0) }.compactMap { IPAddress(String($0)) }
+    HostFirewall.ask("ip", ["-o", "-4", "address", "show", "scope", "host"])?.split { " /".contains($0) }
+      .compactMap { IPAddress(String($0)) }
   }
 
   /// Without `vips`, each address on `lo` that is in another interface's network counts as a probable VIP.

@@ -1,6 +1,7 @@
 // The one finding that a change of members needs at once. The other members' probes of a new member take some seconds.
 
 internal import Control
+internal import FirewallRules
 internal import Primitives
 internal import Settings
 
@@ -19,7 +20,7 @@ extension Doctor {
     let findings: [Finding] = firewall.findings(
       about: ListenerLook.flows(of: loaded.configuration.listeners, routed) { _ in nil }
         + ListenerLook.flows(toServersIn: loaded.configuration.pools, routed))
-    return (FirewallManager(firewall, ask: FirewallLook.ask)?.addingCommand(to: findings) ?? findings)
+    return (FirewallManager(firewall, ask: HostFirewall.ask)?.addingCommand(to: findings) ?? findings)
       .first { $0.level == .failure }.map { $0.message + ($0.remedy.map { " (\($0))" } ?? "") }
   }
 }

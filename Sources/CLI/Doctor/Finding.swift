@@ -1,5 +1,6 @@
 // What the doctor says: findings, each with what to do about it, and the verdict over all of them.
 
+internal import FirewallRules
 internal import Primitives
 
 /// One thing that was looked at.

@@ -2,6 +2,7 @@
 // rules all come from it.
 
 internal import Control
+package import FirewallRules
 internal import Primitives
 internal import Settings
 

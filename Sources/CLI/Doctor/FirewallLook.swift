@@ -1,14 +1,12 @@
 // Reads this host's firewall, and finds the rules that stop heartbeats, the channel between agents, IGMP or another needed flow.
 
 package import Control
+package import FirewallRules
 internal import Kernel
 package import Primitives
 package import Settings
 
 package enum FirewallLook {
-  private static let places = ["/usr/sbin/", "/sbin/", "/usr/bin/"]
-  private static let outputLimit = 16 << 20
-  private static let patience = TimeSpan.seconds(10)
   /// Rules that are named in one sentence.
   private static let namedRules = 3
 
@@ -122,51 +120,23 @@ package enum FirewallLook {
 
   /// `seen` names the programs whose rules were read, and the findings name the others.
   static func read() -> (chains: [FirewallChain], seen: [String], findings: [Finding]) {
-    var chains: [FirewallChain] = []
-    var findings: [Finding] = []
-    var seen: [String] = []
     // A starting firewalld responds only once it has loaded its rules.
-    if Files.exists("/run/firewalld") { _ = ask("firewall-cmd", ["--state"]) }
-    if let nft = tool("nft") {
-      do {
-        let json = try run(nft, ["-j", "list", "ruleset"])
-        let wording = try run(nft, ["-a", "list", "ruleset"])
-        chains += try NFTables.read(json: json, wording: String(decoding: wording, as: UTF8.self))
-        seen.append("nftables")
-      } catch {
-        findings.append(
-          Finding(.firewall, .note, "the rules of nftables could not be read: \(error)", "run as root"))
-      }
-    } else if Files.exists("/proc/net/netfilter/nf_log") {
-      findings.append(
+    let hasFirewalld: Bool = Files.exists("/run/firewalld")
+    if hasFirewalld { _ = HostFirewall.ask("firewall-cmd", ["--state"]) }
+    let host: HostFirewall = HostFirewall()
+    let findings: [Finding] = host.gaps.map { gap in
+      switch gap {
+      case .nftables(let cause):
+        Finding(.firewall, .note, "the rules of nftables could not be read: \(cause)", "run as root")
+      case .nftMissing:
         Finding(
-          .firewall, Files.exists("/run/firewalld") ? .warning : .note,
-          "the rules of nftables could not be read: nft is not installed",
-          "install the package nftables, or check the firewall by hand"))
-    }
-    // nft does not print the matches of these rules, and a host with ufw often has no nft at all.
-    for (family, save, name) in [(IPAddress.Family.v4, "iptables-nft-save", "ip"), (.v6, "ip6tables-nft-save", "ip6")] {
-      guard let text = tool(save).flatMap({ try? run($0, []) }) else { continue }
-      let read = IPTables.read(String(decoding: text, as: UTF8.self), family: family, backend: "-nft")
-      let keys = Set(read.map { name + $0.key.drop { $0 != " " } })
-      chains = chains.filter { !keys.contains($0.key) } + read
-      if !read.isEmpty { seen.append(save.replacingSuffix) }
-    }
-    for (family, save, tables) in [
-      (IPAddress.Family.v4, "iptables-legacy-save", "/proc/net/ip_tables_names"),
-      (.v6, "ip6tables-legacy-save", "/proc/net/ip6_tables_names"),
-    ] {
-      guard let names = try? Files.readIfThere(tables), !names.isEmpty else { continue }
-      do {
-        guard let path = tool(save) else { throw LookFault("\(save) is not installed") }
-        chains += IPTables.read(String(decoding: try run(path, []), as: UTF8.self), family: family)
-        seen.append(save.replacingSuffix)
-      } catch {
-        findings.append(
-          Finding(.firewall, .note, "this host has iptables-legacy rules, which could not be read: \(error)"))
+          .firewall, hasFirewalld ? .warning : .note, "the rules of nftables could not be read: nft is not installed",
+          "install the package nftables, or check the firewall by hand")
+      case .legacy(let cause):
+        Finding(.firewall, .note, "this host has iptables-legacy rules, which could not be read: \(cause)")
       }
     }
-    return (chains, seen, findings)
+    return (host.chains, host.seen, findings)
   }
 
   /// `zonePort` is nil for a cluster without servers. `served` has the direct listeners of which this member is a server.
@@ -175,7 +145,7 @@ package enum FirewallLook {
     zonePort: UInt16?, silent: [IPAddress]
   ) -> [Finding] {
     let (chains, seen, unread) = read()
-    var host: Facts = Facts(firewall: Firewall(chains), sockets: ProgramSocket.look(), ask: ask)
+    var host: Facts = Facts(firewall: Firewall(chains), sockets: ProgramSocket.look(), ask: HostFirewall.ask)
     host.network = network
     let findings: [Finding] =
       unread + judge(host, onUplink(cluster), file, served: served, zonePort: zonePort, silent: silent)
@@ -256,30 +226,11 @@ package enum FirewallLook {
     }
     return changed
   }
-
-  static func tool(_ name: String) -> String? { places.map { $0 + name }.first(where: Files.isExecutable) }
-
-  static func ask(_ program: String, _ arguments: [String]) -> String? {
-    tool(program).flatMap { try? run($0, arguments) }.map { String(decoding: $0, as: UTF8.self) }
-  }
-
-  static func run(_ path: String, _ arguments: [String]) throws -> [UInt8] {
-    let done = try Program.run(path, arguments: arguments, limit: outputLimit, timeout: patience)
-    guard case .exited(0)? = done.ending else {
-      let said = String(decoding: done.output.prefix(200), as: UTF8.self).split(separator: "\n").first.map { ": \($0)" }
-      throw LookFault("\(path) failed: \(done.ending?.words ?? "it timed out or printed too much output")\(said ?? "")")
-    }
-    return done.output
-  }
 }
 
-/// Why something could not be looked at.
-struct LookFault: Error, CustomStringConvertible {
-  let description: String
-  init(_ description: String) { self.description = description }
-}
-
-extension String {
-  /// `iptables-legacy` of `iptables-legacy-save`.
-  fileprivate var replacingSuffix: String { hasSuffix("-save") ? String(dropLast(5)) : self }
+extension Firewall {
+  /// For a packet that some rule may drop. A doubt is a warning if a typical packet is dropped, and otherwise a note.
+  func level(of packet: FirewallPacket) -> Finding.Level {
+    !fate(of: packet).mayPass ? .failure : fate(of: packet.typical).mayPass ? .note : .warning
+  }
 }

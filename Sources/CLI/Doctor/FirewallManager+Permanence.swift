@@ -1,5 +1,7 @@
 // firewalld keeps runtime rules apart from permanent ones. A flow that only the former admit ends at the next reload or boot.
 
+internal import FirewallRules
+
 extension FirewallManager {
   /// Further services of one zone are not looked up, and count as opening nothing.
   private static let maximumServiceCount: Int = 32

@@ -1,6 +1,8 @@
 // The program that writes this host's rules, and its one command that opens all missing ports. Each part of the command is first
 // tried on a copy of the rules, so a command that would open nothing is not printed.
 
+package import FirewallRules
+
 package struct FirewallManager {
   enum Kind { case firewalld, ufw }
   /// Runs a program, and returns its output. Nil if it is missing or fails.

@@ -1,5 +1,7 @@
 // A range of ports, or a whole protocol, as firewalld and ufw open it.
 
+internal import FirewallRules
+
 struct FirewallOpening: Equatable {
   /// `tcp`, `udp`, `igmp` or `ipv6-icmp`.
   var transport: String

@@ -1,6 +1,7 @@
 // The flows of clients to listeners, VIPs and servers, also on a standby that has no clients yet.
 
 internal import Control
+internal import FirewallRules
 internal import Primitives
 
 enum ListenerLook {
@@ -77,7 +78,7 @@ enum ListenerLook {
     var named: [TransportPort] = (cluster.services ?? []).filter { $0.vip == vip.name }.flatMap(\.ports).map {
       TransportPort($0)
     }
-    for case .port(let port) in vip.requires.map(\.kind) { named.append(port) }
+    named += vip.requiredPorts
     guard named.isEmpty else { return named }
     let followed: [ProgramSocket] = sockets.filter { $0.isFollowed(by: vip) && !$0.endpoint.address.isLoopback }
     let atVIP: [ProgramSocket] = followed.filter { serves($0, vip) }

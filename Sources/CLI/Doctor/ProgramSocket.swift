@@ -1,6 +1,7 @@
 // The ports on which this host's programs listen, and whether a VIP follows those programs.
 
 internal import Control
+internal import FirewallRules
 internal import Kernel
 internal import Primitives
 
@@ -18,7 +19,7 @@ package struct ProgramSocket: Sendable {
   private static let maximumOwnerCount: Int = 4
 
   static func look() -> [ProgramSocket] {
-    if let output: String = FirewallLook.ask("ss", ["-Hlntup"]) {
+    if let output: String = HostFirewall.ask("ss", ["-Hlntup"]) {
       return read(output) { SystemFile.text("/proc/\($0)/cgroup") }
     }
     return [false, true].flatMap { isUDP in

@@ -1,6 +1,7 @@
 // The needs of steering on a voter: the tunnel between members, and interfaces whose packets can be passed on.
 
 package import Control
+internal import FirewallRules
 internal import Kernel
 internal import Primitives
 

@@ -2,6 +2,7 @@
 
 package import APIModel
 package import Control
+package import FirewallRules
 package import Primitives
 
 package enum ZoneLook {

@@ -154,7 +154,7 @@ package enum TransitionCause: Hashable, Sendable {
     case .holderResigned(let member): "the elector of \(name(member)) exited"
     case .holderLeft(let member): "\(name(member)) left"
     case .holderReleased(let member): "\(name(member)) released it"
-    case .moved(let member): "moved by an operator (\(name(member)))"
+    case .moved: "moved by an operator"
     case .drained(let member): "\(name(member)) was drained or stopped"
     case .failback(let member): "failback (\(name(member)))"
     case .shutdown(let member): "\(name(member)) is shutting down"

@@ -9,11 +9,13 @@ package struct ServiceFitness: Sendable {
 
   package init() {}
 
-  /// Only the paths count, because a service judges the rest by its own checks.
+  /// A service judges the rest by its own checks.
+  private static var checks: Checks { Checks.paths.union(.ports) }
+
   package static func beats(_ one: Grades, _ other: Grades, ignoring ignored: Checks = Checks()) -> Bool {
-    var paths: Grades = Grades(bad: one.bad.intersection(.paths), good: one.good.intersection(.paths))
-    paths.isAvailable = true
-    return paths.beats(other, ignoring: ignored)
+    var counted: Grades = Grades(bad: one.bad.intersection(Self.checks), good: one.good.intersection(Self.checks))
+    counted.isAvailable = true
+    return counted.beats(other, ignoring: ignored)
   }
 
   /// The members that beat this node, with the fewest faults first. The list is empty unless this node leads.
@@ -22,7 +24,7 @@ package struct ServiceFitness: Sendable {
   {
     guard let leader, let own: Grades = all[node] else { return [] }
     guard leader == node else {
-      faultsOfLeader = (all[leader]?.bad ?? Checks()).intersection(own.good).intersection(.paths)
+      faultsOfLeader = (all[leader]?.bad ?? Checks()).intersection(own.good).intersection(Self.checks)
       return []
     }
     memory.noteLoss(by: exchange(&faultsOfLeader, with: Checks()), now: now)

@@ -114,6 +114,7 @@ extension Condition {
     case memberProblem = "member_problem"
     // Warnings about the network and the file
     case multicastBlocked = "multicast_blocked"
+    case probeFailing = "probe_failing"
     case faultRemembered = "fault_remembered"
     case configurationWarning = "configuration_warning"
     // Other warnings

@@ -85,7 +85,8 @@ extension Condition.Code {
       .accessRuleVoid, .startWouldFail, .versionNotInstalled, .versionConflict, .nodeCannotServe, .coreUnreachable,
       .nameWaiting, .siteDiffers, .rollingStopped, .vipAddressesDiffer:
       Row(.degraded)
-    case .bgpSlow, .bgpUnverified, .steeringThrottled, .directPinsFull, .multicastBlocked, .faultRemembered,
+    case .bgpSlow, .bgpUnverified, .steeringThrottled, .directPinsFull, .multicastBlocked, .probeFailing,
+      .faultRemembered,
       .configurationWarning, .configurationRefused, .configurationDiffers, .restartNeeded, .editReplaced,
       .applyUnavailable, .switchNotInForce, .agentWarning, .agentUnreachable, .clockSkew, .stateNotStored,
       .apiNotListening, .accessLogFailing, .interfaceUnfenced, .gateWarning, .electorWarning, .leaseTooShort,

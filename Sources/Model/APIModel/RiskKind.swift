@@ -26,7 +26,8 @@ package enum RiskKind: CaseIterable, Sendable {
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
-    tunnelBroken, sharedTunnelBroken, connectionsReset, leaderLacks, clusterSplit, writesLost, vipUnheld
+    tunnelBroken, sharedTunnelBroken, connectionsReset, leaderLacks, successorInDoubt, clusterSplit, writesLost,
+    vipUnheld
 
   private struct Row {
     let meaning: String
@@ -171,8 +172,10 @@ package enum RiskKind: CaseIterable, Sendable {
         refuses: [.move], needsForce: [.drain])
     case .connectionsReset:
       Row(
-        "The VIP or the service keeps no connections through a handover.",
+        "The VIP or the service keeps no connections through a handover, or the next holder has some to the VIP.",
         warns: [.drain, .move])
+    case .successorInDoubt:
+      Row("Probes of the next holder fail, although its own firewall lets clients pass.", warns: [.drain, .move])
     case .leaderLacks:
       Row("The next leader is drained, lacks a logical slot, or has a problem at its site.", warns: [.drain, .move])
     case .clusterSplit:

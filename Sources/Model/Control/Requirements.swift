@@ -44,12 +44,21 @@ package struct Requirement: Codable, Hashable, Sendable {
     case file(String)
     /// A program listens there, and not only on loopback.
     case port(TransportPort)
+    /// A program receives there at the VIP. Until this node has the VIP, an address of the VIP's interface is enough.
+    case portAtVIP(TransportPort, addresses: [IPAddress], interface: String)
+
+    package var port: TransportPort? {
+      switch self {
+      case .port(let port), .portAtVIP(let port, _, _): port
+      default: nil
+      }
+    }
 
     /// It has to be looked at outside of Afloat's own processes.
     package var isOutside: Bool {
       switch self {
       case .balancer, .pool: false
-      case .interface, .script, .process, .file, .port: true
+      case .interface, .script, .process, .file, .port, .portAtVIP: true
       }
     }
 
@@ -67,6 +76,7 @@ package struct Requirement: Codable, Hashable, Sendable {
       // Arguments may hold passwords.
       case .script(let check): check.unit.map { "unit \($0)" } ?? "script \(check.path)"
       case .port(let port): "port \(port)"
+      case .portAtVIP(let port, _, _): "port \(port) at the VIP"
       case .process(let name): "process \(name)"
       case .file(let path): "file \(path)"
       }
@@ -85,6 +95,7 @@ package struct Requirement: Codable, Hashable, Sendable {
 extension VIPConfiguration {
   /// It requires the balancer or a pool.
   package var needsBalancer: Bool { requires.contains { !$0.kind.isOutside } }
+  package var requiredPorts: [TransportPort] { requires.compactMap(\.kind.port) }
   /// The requirements that depend on no process of Afloat.
   package var outsideChecks: Checks {
     Checks(requires.indices.filter { requires[$0].kind.isOutside }.map(Checks.requirement))

@@ -47,6 +47,8 @@ extension VIPConfiguration {
     }
   }
 
+  package var standbysServe: Bool { servers.areSteered || servers == .standbys }
+
   /// A member goes on serving its clients as a standby.
   package var outlastsHolding: Bool { servers.areSteered || handover == .leaves }
 }

@@ -12,7 +12,7 @@ package struct FirewallPacket: Equatable, Sendable {
     case igmp
     case icmpv6
 
-    var number: UInt8 {
+    package var number: UInt8 {
       switch self {
       case .igmp: 2
       case .tcp: 6
@@ -20,7 +20,7 @@ package struct FirewallPacket: Equatable, Sendable {
       case .icmpv6: 58
       }
     }
-    var name: String {
+    package var name: String {
       switch self {
       case .igmp: "igmp"
       case .tcp: "tcp"
@@ -28,7 +28,7 @@ package struct FirewallPacket: Equatable, Sendable {
       case .icmpv6: "ipv6-icmp"
       }
     }
-    var port: UInt16? {
+    package var port: UInt16? {
       switch self {
       case .igmp, .icmpv6: nil
       case .tcp(let port), .udp(let port): port
@@ -43,9 +43,11 @@ package struct FirewallPacket: Equatable, Sendable {
   package var destination: IPAddress
   package var transport: Transport
   /// It does not count as a response to this host's own packets.
-  var isUnsolicited: Bool = false
+  package var isUnsolicited: Bool = false
+  /// It belongs to a connection that is open already.
+  package var isEstablished: Bool = false
   /// An address in the network of a typical client, if the destination is none.
-  var network: IPAddress?
+  package var network: IPAddress?
   /// Set for a typical packet, for which no condition holds that is not understood.
   fileprivate var sample: Sample?
 
@@ -53,9 +55,9 @@ package struct FirewallPacket: Equatable, Sendable {
   fileprivate enum Sample { case neighbour, stranger }
 
   /// A sample is its own typical packet.
-  var typical: FirewallPacket { sample == nil ? samples[0] : self }
+  package var typical: FirewallPacket { sample == nil ? samples[0] : self }
 
-  var samples: [FirewallPacket] {
+  package var samples: [FirewallPacket] {
     (source == nil ? [Sample.neighbour, .stranger] : [.neighbour]).map {
       var packet: FirewallPacket = self
       packet.sample = $0
@@ -118,6 +120,7 @@ package indirect enum FirewallCondition: Equatable, Sendable {
       return types.isDisjoint(with: own) ? .no : .yes
     case .family(let family): return packet.destination.family == family ? .yes : .no
     case .connectionState(let states):
+      if packet.isEstablished { return states.contains("established") ? .yes : .no }
       // A TCP connection that cannot open never becomes established.
       if case .tcp = packet.transport { return states.contains("new") ? .yes : .no }
       if packet.source == nil || packet.isUnsolicited {
@@ -146,6 +149,8 @@ package indirect enum FirewallCondition: Equatable, Sendable {
 
 package enum FirewallVerdict: Equatable, Sendable {
   case accept, drop, `return`
+  /// The packet gets another destination, as for a container's published port.
+  case translate
   case jump(String), go(String)
 }
 
@@ -175,6 +180,8 @@ package struct FirewallChain: Equatable, Sendable {
   /// What becomes of a packet that no rule decides about.
   package var dropsTheRest: Bool
   package var rules: [FirewallRule]
+  /// It translates addresses, and filters nothing.
+  var isNAT: Bool = false
 
   package init(
     key: String, name: String, hook: FirewallPacket.Hook?, families: Set<IPAddress.Family>, dropsTheRest: Bool,
@@ -219,34 +226,40 @@ package struct Firewall: Sendable {
     var drops: [String] = []
     /// Reaches the end, or returns.
     var fallsThrough = false
+    var translates: Bool = false
     /// The keys of the chains that the packet enters, in order.
     var trail: [String] = []
   }
 
-  /// For a packet that some rule may drop. A doubt is a warning if a typical packet is dropped, and otherwise a note.
-  func level(of packet: FirewallPacket) -> Finding.Level {
-    !fate(of: packet).mayPass ? .failure : fate(of: packet.typical).mayPass ? .note : .warning
+  /// Such a packet may meet other chains than those of `fate`.
+  package func mayTranslate(_ packet: FirewallPacket) -> Bool {
+    var left: Int = Self.ruleLimit
+    return (entries(for: packet, isNAT: true) + entries(for: packet)).contains {
+      follow($0, packet, depth: 0, &left).translates
+    } || left <= 0
   }
 
   /// The rule that drops a typical packet.
-  func rule(against packet: FirewallPacket) -> String? { fate(of: packet.typical).drops.last }
+  package func rule(against packet: FirewallPacket) -> String? { fate(of: packet.typical).drops.last }
 
   /// The keys of the chains that a typical packet enters.
-  func trail(of packet: FirewallPacket) -> [String] {
+  package func trail(of packet: FirewallPacket) -> [String] {
     var left = Self.ruleLimit
     return entries(for: packet).flatMap { follow($0, packet.typical, depth: 0, &left).trail }
   }
 
   /// A copy in which a chain accepts every packet.
-  func accepting(in key: String) -> Firewall {
+  package func accepting(in key: String) -> Firewall {
     var copy: Firewall = self
     copy.chains[key]?.rules = [FirewallRule([], .accept, text: "accept")]
     return copy
   }
 
-  private func entries(for packet: FirewallPacket) -> [FirewallChain] {
-    chains.values.filter { $0.hook == packet.hook && $0.families.contains(packet.destination.family) }
-      .sorted { $0.key < $1.key }
+  private func entries(for packet: FirewallPacket, isNAT: Bool = false) -> [FirewallChain] {
+    chains.values.filter {
+      $0.isNAT == isNAT && $0.hook == packet.hook && $0.families.contains(packet.destination.family)
+    }
+    .sorted { $0.key < $1.key }
   }
 
   package func fate(of packet: FirewallPacket) -> Fate {
@@ -286,6 +299,7 @@ package struct Firewall: Sendable {
       case .accept: course.accepts = true
       case .drop: course.drops.append("\"\(rule.text)\" in \(chain.name)")
       case .return: course.fallsThrough = true
+      case .translate: (course.accepts, course.translates) = (true, true)
       case .jump(let key), .go(let key):
         guard depth < Self.depthLimit, let target = chains[key] else {
           goesOn = true
@@ -293,6 +307,7 @@ package struct Firewall: Sendable {
         }
         let within = follow(target, packet, depth: depth + 1, &left)
         course.accepts = course.accepts || within.accepts
+        course.translates = course.translates || within.translates
         course.drops += within.drops
         course.trail += within.trail
         if within.fallsThrough {
@@ -308,7 +323,7 @@ package struct Firewall: Sendable {
 
 extension AddressPrefix {
   /// First and last address.
-  var range: ClosedRange<IPAddress> {
+  package var range: ClosedRange<IPAddress> {
     let bits = address.bitCount - length
     func ones(_ count: Int) -> UInt64 { count <= 0 ? 0 : count >= 64 ? ~0 : 1 << UInt64(count) - 1 }
     if let value = address.v4Value {

@@ -3,7 +3,7 @@
 package import Primitives
 
 package enum IPTables {
-  /// The chains of the tables that filter (`filter`, `raw` and `mangle`).
+  /// The chains of the tables `filter`, `raw`, `mangle` and `nat`.
   package static func read(_ text: String, family: IPAddress.Family, backend: String = "") -> [FirewallChain] {
     var chains: [String: FirewallChain] = [:]
     var table = ""
@@ -13,7 +13,7 @@ package enum IPTables {
       guard let first = words.first else { continue }
       if first.hasPrefix("*") {
         table = String(first.dropFirst())
-      } else if first.hasPrefix(":"), words.count >= 2, ["filter", "raw", "mangle"].contains(table) {
+      } else if first.hasPrefix(":"), words.count >= 2, ["filter", "raw", "mangle", "nat"].contains(table) {
         let name = String(first.dropFirst())
         let hook: FirewallPacket.Hook? =
           switch name {
@@ -25,6 +25,7 @@ package enum IPTables {
         chains[key] = FirewallChain(
           key: key, name: "chain \(name) of \(tool) (table \(table))", hook: hook, families: [family],
           dropsTheRest: words[1] == "DROP")
+        chains[key]?.isNAT = table == "nat"
       } else if first == "-A", words.count >= 2, let rule = rule(Array(words[2...]), "\(tool) \(table)", String(line)) {
         chains["\(tool) \(table) \(words[1])"]?.rules.append(rule)
       }
@@ -105,6 +106,7 @@ package enum IPTables {
     case "ACCEPT": .accept
     case "DROP", "REJECT", "NFQUEUE": .drop
     case "RETURN": .return
+    case "DNAT", "REDIRECT", "TPROXY": .translate
     // Targets that change or count a packet.
     case "LOG", "NFLOG", "MARK", "CONNMARK", "TOS", "DSCP", "NOTRACK", "CT", "TRACE", "": nil
     default: jumps ? .jump("\(place) \(target)") : .go("\(place) \(target)")

@@ -83,11 +83,13 @@ package enum NFTables {
     case "output", "postrouting", "egress": hook = .output
     default: hook = nil
     }
-    // Chains of other types translate addresses or choose routes.
-    let filters = value["type"]?.text.map { $0 == "filter" } ?? true
-    return FirewallChain(
-      key: "\(place) \(name)", name: "chain \(name) of table \(place)", hook: filters ? hook : nil, families: families,
-      dropsTheRest: value["policy"]?.text == "drop")
+    // Chains of the type `route` only choose routes.
+    let type: String = value["type"]?.text ?? "filter"
+    var chain: FirewallChain = FirewallChain(
+      key: "\(place) \(name)", name: "chain \(name) of table \(place)", hook: type == "route" ? nil : hook,
+      families: families, dropsTheRest: value["policy"]?.text == "drop")
+    chain.isNAT = type == "nat"
+    return chain
   }
 
   /// Handle → wording. Handles are unique within a table.
@@ -125,7 +127,8 @@ package enum NFTables {
         rules.append(FirewallRule(conditions, verdict, text: text))
       } else if case .object(let fields) = expression, fields["queue"] != nil {
         rules.append(FirewallRule(conditions + [.unknown], .drop, text: text))
-      } else if expression["limit"] != nil || expression["xt"] != nil || expression["quota"] != nil {
+      } else if !["counter", "log", "mangle", "notrack"].contains(where: { expression[$0] != nil }) {
+        // Limits, meters and updates of sets can end a rule.
         conditions.append(.unknown)
       }
     }
@@ -136,6 +139,7 @@ package enum NFTables {
     guard case .object(let fields) = value else { return nil }
     if fields["accept"] != nil { return .accept }
     if fields["drop"] != nil || fields["reject"] != nil { return .drop }
+    if ["dnat", "redirect", "tproxy"].contains(where: fields.keys.contains) { return .translate }
     if fields["return"] != nil { return .return }
     if let target = fields["jump"]?["target"]?.text { return .jump("\(place) \(target)") }
     if let target = fields["goto"]?["target"]?.text { return .go("\(place) \(target)") }

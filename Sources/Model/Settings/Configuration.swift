@@ -234,6 +234,7 @@ package struct Configuration: Equatable, Sendable {
         }
       }
     }
+    locatePorts()
   }
 
   /// What the elector of `node` needs; nil for a lone balancer. `keys`: contents of `keyFiles`, in their order.

@@ -81,6 +81,7 @@ extension Reader {
     if let field = fields["vips"] { checkReach(field, configuration, hasCloud: fields["cloud"] != nil) }
     checkBGP(fields["vips"], &configuration, hasSection: fields["bgp"] != nil)
     checkSteering(fields, &configuration, references)
+    configuration.locatePorts()
     requireBalancer(fields["vips"], &configuration)
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions

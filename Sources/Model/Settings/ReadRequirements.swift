@@ -9,7 +9,7 @@ extension Reader {
   /// Each option with the kinds that take it.
   private static let requirementOptions: KeyValuePairs<String, [String]> = [
     "every": ["script", "unit"], "timeout": ["script", "unit"], "rise": ["script", "unit"], "fall": ["script", "unit"],
-    "args": ["script"], "at_least": ["pool"],
+    "args": ["script"], "at_least": ["pool"], "at_vip": ["port"],
   ]
   private static let maximumScriptArguments: Int = 32
   private static let maximumArgumentByteCount: Int = 512
@@ -98,7 +98,8 @@ extension Reader {
     case "port":
       let port: TransportPort? = value.text.flatMap { TransportPort($0) }
       if port == nil { wrongType(value, "a port", example: "6443 or 53/udp") }
-      return port.map { .port($0) }
+      // `locatePorts` adds the place.
+      return port.map { flag(fields["at_vip"]) == true ? .portAtVIP($0, addresses: [], interface: "") : .port($0) }
     case "process": return processName(value).map { .process($0) }
     case "file": return absolutePath(value, example: Self.example(kind)).map { .file($0) }
     default:
@@ -185,6 +186,17 @@ extension Reader {
     case "process", "unit": "nginx"
     case "port": "6443"
     default: "/run/app/ready"
+    }
+  }
+}
+
+extension Configuration {
+  mutating func locatePorts() {
+    for (index, vip) in vips.enumerated() {
+      for case (let place, .portAtVIP(let port, _, _)) in vip.requires.map(\.kind).enumerated() {
+        vips[index].requires[place].kind = .portAtVIP(
+          port, addresses: vip.addresses.map(\.address), interface: vip.interface)
+      }
     }
   }
 }

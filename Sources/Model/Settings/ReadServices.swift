@@ -266,14 +266,14 @@ extension Reader {
 }
 
 /// Names of units as systemctl takes them.
-enum SystemdUnit {
+package enum SystemdUnit {
   private static let types = [
     "service", "socket", "target", "mount", "automount", "swap", "timer", "path", "slice", "scope", "device",
   ]
   private static let signs = Set(":-_.\\@".utf8)
 
   /// With its suffix: `.service` where it has none. Nil if that is no unit's name.
-  static func fullName(_ text: String) -> String? {
+  package static func fullName(_ text: String) -> String? {
     let hasType = text.split(separator: ".").dropFirst().last.map { types.contains(String($0)) } ?? false
     let name = hasType ? text : text + ".service"
     guard name.utf8.count < 256, name.first != ".", name.first != "-",

@@ -195,6 +195,11 @@ extension Reader {
     if let field = keys["requires"], name.requires.contains(where: \.strict) {
       add(field.position, "\(field.path): `strict` cannot be used for a DNS name", "remove it")
     }
+    if let field = keys["requires"],
+      name.requires.contains(where: { if case .portAtVIP = $0.kind { true } else { false } })
+    {
+      add(field.position, "\(field.path): `at_vip` cannot be used for a DNS name", "remove it")
+    }
     name.ttl = ttl(keys["ttl"]) ?? name.ttl
     for field in Self.hostedNameKeys.compactMap({ keys[$0] }) {
       add(field.keyPosition, "\(field.path) cannot be used with `sites`", "remove it, since the sites serve the name")

@@ -2,6 +2,7 @@
 
 import Control
 import Doctor
+import FirewallRules
 import Primitives
 import Settings
 import Testing

@@ -15,12 +15,27 @@ import Testing
     (script.arguments, unit.fall) = (["-e", "/a b"], 1)
     let kinds = try parse(
       file("[{unit: haproxy, fall: 1}, {port: 53/udp}, {port: 53}, {script: /bin/test, args: [-e, /a b]}]")
-    ).vips[0].requires.map(\.kind)
-    #expect(kinds == [.script(unit), .port(TransportPort(53, isUDP: true)), .port(TransportPort(53)), .script(script)])
+    ).vips[0].requires.map(\.kind).dropLast()
+    #expect(
+      Array(kinds) == [.script(unit), .port(TransportPort(53, isUDP: true)), .port(TransportPort(53)), .script(script)])
     for wrong in ["{unit: --all}", "{port: 0}", "{port: 53/sctp}", "{unit: a, args: [b]}", "{script: /a, args: [[b]]}"]
     {
       #expect(throws: (any Error).self) { try parse(file("[\(wrong)]")) }
     }
+  }
+
+  @Test func `a list adds to the balancer, unless it is empty or turns that off`() throws {
+    func kinds(_ list: String) throws -> [Requirement.Kind] { try parse(file(list)).vips[0].requires.map(\.kind) }
+    #expect(try kinds("[{interface: eth1}]") == [.interface("eth1"), .balancer])
+    #expect(try kinds("[{interface: eth1}, {balancer: no}]") == [.interface("eth1")])
+    #expect(try kinds("[]") == [])
+  }
+
+  @Test func `a port at the VIP knows the VIP's addresses and interface`() throws {
+    let vip = try parse(file("[{port: 53/udp, at_vip: yes}]")).vips[0]
+    let port = TransportPort(53, isUDP: true)
+    #expect(vip.requires[0].kind == .portAtVIP(port, addresses: [IPAddress("192.0.2.100")!], interface: vip.interface))
+    #expect(throws: (any Error).self) { try parse(file("[{file: /run/ready, at_vip: yes}]")) }
   }
 
   @Test("every kind, with its values")
@@ -90,7 +105,6 @@ import Testing
           + "/usr/local/bin/uplink-works, every: 2s})"
       ),
       ("[balancer, balancer]", "vips.web.requires[1]: balancer is listed twice (keep one)"),
-      ("[{balancer: no}]", "vips.web.requires[0].balancer: a requirement cannot be turned off (remove it)"),
       ("[{balancer: yes, strikt: yes}]", "unknown key \"strikt\" in vips.web.requires[0] (did you mean \"strict\"?)"),
       ("[{file: /a, strict: maybe}]", "vips.web.requires[0].strict must be yes or no, not \"maybe\""),
       ("balancer", "vips.web.requires must be a list, not \"balancer\" (for instance [balancer])"),

@@ -73,7 +73,7 @@ import Testing
       "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings", "TLS",
     ],
     "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
-    "Agent": agentKit.union(["API", "Cryptography", "Fitness", "Gate", "Intents", "Quorum", "Wire"]),
+    "Agent": agentKit.union(["API", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents", "Quorum", "Wire"]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
     "ZoneFeature": agentKit.union(["Zone", "Fitness", "Intents", "Cryptography", "TLS"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
@@ -88,7 +88,10 @@ import Testing
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "BGPFeature": agentKit.union(["BGP"]),
     "AdoptionFeature": agentKit.union(["Fitness", "Wire"]),
-    "Doctor": ["BGP", "APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
+    "FirewallRules": ["Kernel", "Primitives"],
+    "Doctor": [
+      "BGP", "APIModel", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control",
+    ],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
       "WebAPI",
@@ -132,6 +135,7 @@ import Testing
     "AlertDelivery": ["FoundationEssentials"],
     "DNSClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
+    "FirewallRules": ["FoundationEssentials"],
     "WebAPI": ["FoundationEssentials"],
     "CloudClient": ["FoundationEssentials"],
     "BGP": ["FoundationEssentials"],

@@ -1,6 +1,8 @@
 """`afloat drill` tries every standby, and ends on the original holder."""
 
 import json
+import signal
+import sys
 
 from lab import Traffic, wait_until
 from lab.zone import succeeded
@@ -19,12 +21,12 @@ def test_a_drill_of_a_healthy_cluster_fails_no_request(stage):
     assert holder.afloat("drill", "nothing").returncode == holder.afloat("drill", "--watch", "2h").returncode == 2
 
 
-def test_a_drill_finds_a_firewall_that_drops_only_the_vip(stage):
+def test_a_drill_finds_a_switch_that_drops_only_the_vip(stage):
     cluster = stage.cluster(nodes=2, backends=1)
     holder = cluster.holder()
     (standby,) = (agent for agent in cluster.agents if agent is not holder)
     wait_until(lambda: len(holder.query("vips")[0]["eligible"]) == 2, 20, "an eligible standby")
-    standby.host.run("nft", f"table ip wall {{ chain input {{ type filter hook input priority 0; ip daddr {cluster.vip} drop; }}; }}")
+    cluster.lan._nft(f"add rule bridge lab pass oifname {standby.name} ip daddr {cluster.vip} drop")
     # These clients make the holder keep the address, so its probes must not end on its own host.
     with Traffic(cluster.lan.client, cluster.vip, rate=100):
         done = holder.afloat("drill", "--json")
@@ -42,6 +44,24 @@ def test_a_drill_finds_a_standby_without_the_holders_program(stage):
         program.listen()
         done = next(agent for agent in cluster.agents if agent is not holder).afloat("drill")
     assert done.returncode == 1 and f"cannot reach {cluster.vip}:81" in done.stdout and holder.holder() == holder.name
+
+
+def test_a_drill_finds_a_standby_whose_program_hangs_and_spares_its_connections(stage):
+    cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
+    programs = {host.name: host.start(sys.executable, "-m", "http.server", "81", log="http.log") for host in cluster.lan.nodes}
+    wait_until(lambda: len(cluster["n1"].query("vips")[0]["eligible"]) == 2, 30, "both programs")
+    holder = wait_until(cluster.agreed, 10, "a holder")
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    with standby.host.connect(cluster.vip, 81):
+        warning = f"would reset 1 connection of programs on {standby.name}"
+        assert warning in " ".join((done := holder.afloat("move", "web", standby.name, "--check")).stdout.split() + done.stderr.split())
+        assert warning in holder.afloat("drill").stdout
+    programs[standby.name].send_signal(signal.SIGSTOP)
+    done = holder.afloat("drill")
+    programs[standby.name].send_signal(signal.SIGCONT)
+    assert done.returncode == 1, done.stdout
+    assert f"its program does not respond on TCP port 81 at {cluster.vip}" in done.stdout
+    assert holder.holder() == holder.name
 
 
 def test_a_drill_fails_if_the_holder_refuses_the_required_port(stage):

@@ -84,6 +84,20 @@ def test_where_nobody_has_what_is_required_somebody_holds_it_all_the_same(stage)
     assert "ready: it does not exist" in vip(second)["ineligible"]
 
 
+def test_a_port_must_come_to_be_open_at_the_vip(stage):
+    cluster = require(stage, "{port: 81, at_vip: yes}", nodes=2)
+    n1, n2 = cluster.agents
+    with n1.host.socket() as own, n2.host.socket() as everywhere:
+        own.bind((n1.host.address, 81))
+        own.listen()
+        cluster.start()
+        wait_until(lambda: cluster.agreed() is n1 and vip(n1)["eligible"] == ["n1"], 20, "the VIP on n1")
+        everywhere.bind(("", 81))
+        everywhere.listen()
+        wait_until(lambda: "and not on the VIP" in (vip(n1).get("ineligible") or ""), 30, "the cause")
+        wait_until(lambda: cluster.agreed() is n2, 10, "the VIP on n2")
+
+
 def test_a_strict_requirement_leaves_nobody(stage):
     cluster = require(stage, "{file: @/ready, strict: yes}", nodes=2)
     for agent in cluster.agents:

@@ -48,6 +48,7 @@ def init(host):
 
 @pytest.mark.parametrize("detection,forwards,options,profiles", [
     ("false", 0, "", []), ("true", 0, "", ["vm-fast"]), ("true", 1, "", ["vm"]), ("true", 1, "--app 8080", ["vm-fast"]),
+    ("true", 0, "--tcp --app 6443 --port 8443", ["vm"]),
 ])
 def test_a_virtual_machine_fails_over_quickly_unless_its_vip_may_lead_to_containers(host, init, detection, forwards, options, profiles):
     host.run("sysctl", f"net.ipv4.ip_forward={forwards}")
@@ -79,8 +80,10 @@ def test_it_names_a_program_that_would_not_serve_the_vip(host, init):
     wait_until(lambda: host.run("ss", "-Hltn").stdout, 20, "the server")
     status, errors, file = init("--app 2525")
     assert (status, file) == (3, None) and "does not speak HTTP" in errors
-    errors = init("--follow-process greeter")[1]
+    _, errors, file = init("--follow-process greeter")
+    assert "requires: [{process: greeter}, {port: 53/udp, at_vip: yes}]" in file
     assert f"2525/tcp listens only on {host.address}" in errors and "interface-automatic" in errors
+    assert "unit dnsmask.service is unknown" in init("--follow-unit dnsmask")[1]
     assert "one --vip" in init("--vip 192.0.2.101")[1]
 
 

@@ -32,7 +32,7 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     findings = standby.query("doctor", "--config", standby.configuration, "--for", "1s")["findings"]
     assert any(one["level"] == "failure" and "client connections to listener web" in one["message"]
                and "port 80" in one["remedy"] for one in findings)
-    words = f"{standby.name} cannot serve clients: its peers cannot reach TCP port 80"
+    words = f"{standby.name} cannot serve clients: its firewall drops TCP port 80"
     wait_until(lambda: all(words in reasons(one) for one in cluster.agents), 30, words, every=0.3)
     refused = cluster.holder().afloat("drain")
     assert refused.returncode == 3 and words in refused.stderr
@@ -64,12 +64,12 @@ def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stag
     wait_until(lambda: cluster.agreed() is holder, 20, "the VIP to leave the closed node")
 
 
-def test_a_standby_is_probed_on_the_interface_of_the_vip(stage):
+def test_a_standbys_rules_are_read_for_the_interface_of_the_vip(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", **PRIVATE)
     holder = cluster.holder()
     standby = next(one for one in cluster.agents if one is not holder)
     standby.host.run("nft", "-f", "-", input=CLOSED.replace("iif lo accept", "iif { lo, eth1 } accept"))
-    words = f"{standby.name} cannot serve clients: its peers cannot reach TCP port 80"
+    words = f"{standby.name} cannot serve clients: its firewall drops TCP port 80"
     wait_until(lambda: words in reasons(holder), 30, words, every=0.3)
     assert words in holder.afloat("drain").stderr
 
@@ -86,40 +86,18 @@ def test_with_two_interfaces_a_drain_covers_the_public_address_and_a_cut_is_blam
                == [standby.name], 5, "the drain of its server")
     assert standby.afloat("undrain").returncode == 0
     time.sleep(5)
-    standby.host.run("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; "
-                            f"add rule inet cut in ip saddr {{ {holder.host.address}, {cluster.vip} }} drop")
-    wait_until(lambda: f"{standby.name} may be cut off" in reasons(holder), 30, "the cut", every=0.3)
+    cluster.lan.partition([holder.host], [standby.host])
+    wait_until(lambda: f"{standby.name} may be cut off" in reasons(holder), 50, "the cut", every=0.3)
     assert holder.afloat("drain").returncode == 3
 
 
 def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", cluster={"paths": "report"})
     holder = cluster.holder()
-    # The port has to be seen open first.
-    time.sleep(8)
     holder.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "
                            f"add rule inet own in ip daddr {cluster.vip} tcp dport 80 drop")
-    wait_until(lambda: f"cannot reach TCP port 80 at {cluster.vip}" in reasons(holder), 30, "the closed VIP", every=0.3)
+    wait_until(lambda: f"its firewall drops TCP port 80 at {cluster.vip}" in reasons(holder), 30, "the closed VIP", every=0.3)
     assert holder.query("status")["verdict"] == "CRITICAL"
-
-
-@pytest.mark.slow
-def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip_while_clients_get_through(stage):
-    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
-    holder, client = cluster.holder(), cluster.lan.client
-    # The port has to be seen open first.
-    time.sleep(8)
-    holder.host.run("nft", "-f", "-", input=CLOSED.replace("iif lo", f"ip saddr {client.address} accept; iif lo"))
-
-    def visit():
-        return client.run("curl", "-sf", "--noproxy", "*", f"http://{cluster.vip}/")
-
-    wait_until(lambda: visit() and "cannot serve clients" in reasons(holder), 30, "the closed port", every=0.3)
-    time.sleep(2)
-    assert cluster.agreed() is holder
-    holder.host.run("nft", "-f", "-", input="flush ruleset\n" + CLOSED)
-    cluster.wait_for_holder(other_than=holder)
-    assert visit()
 
 
 def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):

@@ -31,6 +31,8 @@ def behind_a_gateway(stage, paths):
 
 def test_a_holder_without_its_route_hands_over_and_is_remembered(stage):
     cluster, first, second = behind_a_gateway(stage, "act")
+    # One unreachable network is no missing default route.
+    second.host.run("ip", "route", "add", "unreachable", "203.0.113.0/24")
     first.host.run("ip", "route", "del", "default")
     wait_until(lambda: cluster.agreed() is second, 30, "the move", every=0.3)
     assert ("path_failing", "node/n1") in conditions(second)

@@ -191,6 +191,19 @@ def leftovers(host):
     return [line for line in listed.splitlines() if "proto 175" in line]
 
 
+def test_rules_that_a_vpn_adds_during_a_handover_keep_their_order(stage):
+    cluster, addresses = echo_cluster(stage, timing={"heartbeat": "100ms"})
+    first = cluster.holder()
+    lines = [Line(host, addresses[0], SERVICE) for host in (cluster.lan.client, first.host)]
+    assert all(line.asks("before") for line in lines)
+    move(cluster, next(agent.name for agent in cluster.agents if agent is not first))
+    wait_until(lambda: leftovers(first.host), 5, "the rules")
+    first.host.run("sh", "-ec", "ip rule add not fwmark 51820 table 51820; ip rule add table main suppress_prefixlength 0")
+    rules = first.host.run("ip", "rule").stdout
+    assert rules.index("suppress_prefixlength") < rules.index("51820"), rules
+    assert lines[0].asks("after")
+
+
 def test_the_successor_gets_the_answers_to_connections_that_it_translates_to_the_vip(stage):
     cluster, _ = echo_cluster(stage, timing={"heartbeat": "100ms"})
     second = next(agent for agent in cluster.agents if agent is not cluster.holder())

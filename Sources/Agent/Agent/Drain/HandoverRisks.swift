@@ -17,7 +17,7 @@ struct HandoverRisks: AgentPart, ClusterReading {
   func risks(of change: ProposedChange) async -> [Risk] {
     var forecast: Forecast = Forecast(view)
     switch change {
-    case .move(let vip, let target): return risks(ofMoving: vip, to: target)
+    case .move(let vip, let target): return await risks(ofMoving: vip, to: target)
     case .order(let change): change(&forecast)
     case .configuration(let change): forecast.load(change.after)
     case .departure(let node):
@@ -36,7 +36,7 @@ struct HandoverRisks: AgentPart, ClusterReading {
   private func risks(ofLeaving vip: VIPConfiguration, _ node: NodeName, _ placement: Placement) async -> [Risk] {
     guard placement.holder == node else { return [] }
     if let next: NodeName = placement.relief {
-      return risks(ofMoving: vip, to: next) + (await features.risks(of: .move(vip, to: next)))
+      return await risks(ofMoving: vip, to: next) + (await features.risks(of: .move(vip, to: next)))
     }
     let others: [Contender] = placement.contenders.filter { $0.name != node }
     // The holder goes on serving until that member is ready.
@@ -53,7 +53,7 @@ struct HandoverRisks: AgentPart, ClusterReading {
     ]
   }
 
-  private func risks(ofMoving vip: VIPConfiguration, to next: NodeName) -> [Risk] {
+  private func risks(ofMoving vip: VIPConfiguration, to next: NodeName) async -> [Risk] {
     var risks: [Risk] = []
     let placement: Placement = placement(of: vip)
     let grades: Grades? = placement[next].flatMap { $0.grades.isBeaten ? $0.grades : nil }
@@ -66,7 +66,14 @@ struct HandoverRisks: AgentPart, ClusterReading {
           .successorFaulty, "VIP \(vip.name) would go to \(next), but \(fault)",
           remedy: "fix that or move the VIP first"))
     }
-    if let cause: String = connectionLoss(of: vip) { risks.append(Risk(.connectionsReset, cause)) }
+    if let doubt: String = cluster.state.networkFaults.doubts[next] {
+      risks.append(Risk(.successorInDoubt, "VIP \(vip.name) would go to \(next), but \(doubt)"))
+    }
+    if let cause: String = connectionLoss(of: vip) {
+      risks.append(Risk(.connectionsReset, cause))
+    } else if let cause: String = await OwnConnections.loss(of: vip, at: next, cluster) {
+      risks.append(Risk(.connectionsReset, cause))
+    }
     return risks
   }
 

@@ -1,5 +1,5 @@
 // Hands one VIP or service to each standby in turn, and back. A standby has served if it keeps the VIP, fails no check that the
-// original holder passes, and responds at every port at which the original holder did.
+// original holder passes, and its programs respond at every port at which those of the original holder did.
 
 internal import APIModel
 internal import AgentKit
@@ -13,6 +13,9 @@ struct Drill: ClusterReading, Sendable {
   private struct Baseline {
     var open: Set<Endpoint> = []
     var bad: Checks = Checks()
+    var responses: [VIPPort: ProgramResponse] = [:]
+    /// The drill cannot prove service at these.
+    var unproved: [VIPPort] = []
   }
 
   private static let interval: Duration = .milliseconds(200)
@@ -54,6 +57,7 @@ struct Drill: ClusterReading, Sendable {
       found = await probe(origin)
       baseline.open.formUnion(found.open)
     }
+    await addResponses(of: origin, to: &baseline)
     guard holder == origin else {
       return APIDrill(name: name, error: "\(name) has just left \(origin) (see afloat events)")
     }
@@ -95,6 +99,29 @@ struct Drill: ClusterReading, Sendable {
       name: name, members: lines, error: failed.isEmpty ? doubt : "\(failed.shortList) could not serve \(name)")
   }
 
+  private func addResponses(of origin: NodeName, to baseline: inout Baseline) async {
+    // A service's own checks prove it, and its clients' protocol is unknown.
+    guard let vip, service == nil else { return }
+    let open: [VIPPort] = baseline.open.map { VIPPort(vip.name, $0.address, TransportPort($0.port)) }
+    let required: [VIPPort] = vip.requiredPorts.flatMap { port in
+      vip.addresses.map { VIPPort(vip.name, $0.address, port) }
+    }
+    let ports: [VIPPort] = Set(open + required).sorted { $0.description < $1.description }
+    let askable: [VIPPort] = ports.filter {
+      open.contains($0) || $0.port == TransportPort(ServedPorts.dns, isUDP: true) && vip.announcement != .cloud
+    }
+    baseline.responses = await responses(of: origin, at: askable.prefix(DrillProbe.maximumAskedCount).map(\.self))
+      .filter { $0.value != .none }
+    baseline.unproved = ports.filter { baseline.responses[$0] != .served }
+  }
+
+  private func responses(of holder: NodeName, at ports: [VIPPort]) async -> [VIPPort: ProgramResponse] {
+    guard !ports.isEmpty else { return [:] }
+    let found: [ProgramResponse]? = await DrillProbe(cluster: cluster, furtherPorts: []).responses(
+      at: ports, besides: holder)
+    return Dictionary(zip(ports, found ?? []), uniquingKeysWith: { $1 })
+  }
+
   /// `afloat move` only warns of these.
   private func knownFault(of member: NodeName) async -> String? {
     guard service == nil, let vip else { return nil }
@@ -132,7 +159,8 @@ struct Drill: ClusterReading, Sendable {
     func failure(_ cause: String) -> APIDrill.Member { .init(member.text, .failed, cause) }
     func list(_ ends: Set<Endpoint>) -> String { ends.map(\.description).sorted().shortList }
     let began: Instant = Clock.monotonic
-    var losses: Int = 0
+    var (losses, silences): (Int, Int) = (0, 0)
+    var awaited: [VIPPort] = Array(baseline.responses.keys)
     repeat {
       let bad: Checks = badChecks(of: member).subtracting(baseline.bad)
       if !bad.isEmpty {
@@ -157,20 +185,38 @@ struct Drill: ClusterReading, Sendable {
             : "its peers cannot reach \(list(missing)) (run afloat doctor there)"
         }
       }
+      if doubt == nil, !awaited.isEmpty {
+        let found: [VIPPort: ProgramResponse] = await responses(of: member, at: awaited)
+        awaited.removeAll { found[$0] == .served || found[$0] == baseline.responses[$0] }
+        silences = awaited.isEmpty || found.isEmpty || vip?.onChange != nil ? 0 : silences + 1
+        doubt = awaited.first.map {
+          "its program \(found[$0] == .error ? "sends an error" : "does not respond") on \($0)"
+        }
+      }
       let elapsed: TimeSpan = Clock.monotonic - began
       if let doubt,
-        losses >= Self.lossLimit || elapsed >= watch + (vip?.announcement != .cloud ? Self.startTime : Self.cloudTime)
+        max(losses, silences) >= Self.lossLimit
+          || elapsed >= watch + (vip?.announcement != .cloud ? Self.startTime : Self.cloudTime)
       {
         return failure(doubt)
       }
       if doubt == nil, elapsed >= watch {
-        return .init(
-          member.text, .served,
-          "its checks pass, "
-            + (baseline.open.isEmpty ? "but no port could be probed" : "and it responds at \(list(baseline.open))"))
+        let proved: Set<Endpoint> =
+          service == nil
+          ? Set(
+            baseline.responses.filter { $0.value == .served }.keys.map {
+              Endpoint(address: $0.address, port: $0.port.number)
+            }) : baseline.open
+        let parts: [String?] = [
+          "its checks pass", proved.isEmpty ? nil : "and it responds at \(list(proved))",
+          baseline.unproved.isEmpty
+            ? proved.isEmpty ? "but no port could be probed" : nil
+            : "but no response proves service at \(baseline.unproved.map(\.description).shortList)",
+        ]
+        return .init(member.text, .served, parts.compactMap(\.self).joined(separator: ", "))
       }
     } while (try? await Task.sleep(
-      for: losses > 0 || Clock.monotonic - began < .seconds(1) ? Self.interval : .seconds(1))) != nil
+      for: losses + silences > 0 || Clock.monotonic - began < .seconds(1) ? Self.interval : .seconds(1))) != nil
     return .init(member.text, .skipped, "the drill has ended early")
   }
 

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Fitness
 internal import Primitives
 
 actor DrillController: AgentPart, ClusterReading {
@@ -23,6 +24,14 @@ actor DrillController: AgentPart, ClusterReading {
       case .probeVIP(let vip, let ports):
         return try ChannelAnswer(encoding: await DrillProbe(cluster: self.cluster, furtherPorts: ports).run(at: vip))
       case .surveyVIP(let vip): return try ChannelAnswer(encoding: await HolderSurvey.take(of: vip, self.cluster.plan))
+      case .askPrograms(let ports):
+        return try ChannelAnswer(
+          encoding: await DrillProbe(cluster: self.cluster, furtherPorts: []).responses(at: ports))
+      case .countOwnConnections(let name):
+        guard let vip: VIPConfiguration = self.plan.cluster.vips.first(where: { $0.name == name }) else {
+          return try ChannelAnswer(encoding: 0)
+        }
+        return try ChannelAnswer(encoding: await OwnConnections.count(to: vip))
       case .isDrilling: return try ChannelAnswer(encoding: await self.running != nil)
       }
     })
@@ -54,8 +63,13 @@ actor DrillController: AgentPart, ClusterReading {
   private func surveyedPlans() async -> [APIDrillPlan] {
     var all: [APIDrillPlan] = plans
     for index in all.indices where all[index].cost == nil {
-      guard await HolderSurvey.ask(about: all[index].name, cluster).hasForwarded else { continue }
-      all[index].cost = "the return of VIP \(all[index].name) would reset its idle connections behind NAT or IPVS"
+      guard let vip: VIPConfiguration = electedVIPs.first(where: { $0.name == all[index].name }) else { continue }
+      if await HolderSurvey.ask(about: vip.name, cluster).hasForwarded {
+        all[index].cost = "the return of VIP \(vip.name) would reset its idle connections behind NAT or IPVS"
+      }
+      for standby in placement(of: vip).standbys where all[index].cost == nil {
+        all[index].cost = await OwnConnections.loss(of: vip, at: standby, cluster)
+      }
     }
     return all
   }

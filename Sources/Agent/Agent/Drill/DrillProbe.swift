@@ -10,6 +10,8 @@ struct DrillProbe: ClusterReading {
   enum Command: Codable, Sendable {
     case probeVIP(String, furtherPorts: Set<UInt16>)
     case surveyVIP(String)
+    case askPrograms([VIPPort])
+    case countOwnConnections(String)
     case isDrilling
   }
 
@@ -25,6 +27,8 @@ struct DrillProbe: ClusterReading {
   private static let timeout: TimeSpan = .milliseconds(400)
   /// Further addresses and ports of a VIP are not probed.
   static let maximumCount: Int = 64
+  /// The programs at further ports get no request.
+  static let maximumAskedCount: Int = 8
 
   let cluster: Cluster
   let furtherPorts: Set<UInt16>
@@ -41,6 +45,38 @@ struct DrillProbe: ClusterReading {
       if let result, !result.isEmpty { return result }
     }
     return Result()
+  }
+
+  /// In the order of `ports`. Nil if no other member than `holder` can ask.
+  func responses(at ports: [VIPPort], besides holder: NodeName) async -> [ProgramResponse]? {
+    let others: [NodeName] = peers.connected.intersection(freshReports.keys).sorted()
+    for member in ([plan.node] + others).filter({ $0 != holder }).prefix(3) {
+      let found: [ProgramResponse]? =
+        member == plan.node
+        ? await responses(at: ports)
+        : await peers.request(Command.askPrograms(ports), of: member, timeout: .seconds(3))?.decoded(
+          as: [ProgramResponse].self)
+      if found?.count == ports.count { return found }
+    }
+    return nil
+  }
+
+  /// Ports that are not at a VIP of another host are left out.
+  func responses(at ports: [VIPPort]) async -> [ProgramResponse] {
+    let addresses: [IPAddress] = plan.cluster.vips.flatMap(\.addresses).map(\.address)
+    let targets: [VIPPort] = ports.prefix(Self.maximumAskedCount).filter {
+      addresses.contains($0.address) && (try? NetlinkConnection().leavesHost(towards: $0.address)) == true
+    }
+    let tasks: [Task<ProgramResponse, Never>] = targets.map { target in
+      Task {
+        await withCheckedContinuation { done in
+          DispatchQueue.global().async { done.resume(returning: ProgramResponse(of: target)) }
+        }
+      }
+    }
+    var all: [ProgramResponse] = []
+    for task in tasks { all.append(await task.value) }
+    return all
   }
 
   func run(at name: String) async -> Result {

@@ -26,23 +26,27 @@ struct HolderSurvey: Codable, Sendable {
 
   static func take(of name: String, _ plan: ClusterPlan) async -> HolderSurvey {
     guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }) else { return HolderSurvey() }
-    let isPlain: Bool = plan.balancer == nil && !plan.services.contains { $0.vip == name }
+    let hasOwnPorts: Bool =
+      plan.balancer?.listeners.contains { $0.receives(at: vip) } == true || plan.services.contains { $0.vip == name }
     return await withCheckedContinuation { done in
-      DispatchQueue.global().async { done.resume(returning: read(vip, isPlain: isPlain)) }
+      DispatchQueue.global().async {
+        done.resume(returning: read(vip, namesPorts: hasOwnPorts || !vip.requiredPorts.isEmpty))
+      }
     }
   }
 
-  private static func read(_ vip: VIPConfiguration, isPlain: Bool) -> HolderSurvey {
+  private static func read(_ vip: VIPConfiguration, namesPorts: Bool) -> HolderSurvey {
     let addresses: Set<IPAddress> = Set(vip.addresses.map(\.address))
     let listening: Set<UInt16> = (try? ConnectionTable.listeningPorts(at: addresses)) ?? []
     let forwarded: [Endpoint: Int] =
       ForwardedConnections.counts(addresses: addresses.reduce(into: [:]) { $0[$1] = ForwardedConnections.Scope() })
       ?? [:]
-    var ports: Set<UInt16> = listening.intersection(
-      ((try? ConnectionTable.open(addresses: addresses)) ?? []).map(\.local.port))
-    ports.formUnion(forwarded.keys.map(\.port).filter { $0 != 0 })
-    for port in vip.requiredPorts where !port.isUDP { ports.insert(port.number) }
-    if ports.isEmpty, isPlain { ports = listening.filter { $0 < firstEphemeralPort } }
+    var ports: Set<UInt16> = Set(vip.requiredPorts.filter { !$0.isUDP }.map(\.number))
+    if !namesPorts {
+      ports = listening.intersection(((try? ConnectionTable.open(addresses: addresses)) ?? []).map(\.local.port))
+      ports.formUnion(forwarded.keys.map(\.port).filter { $0 != 0 })
+      if ports.isEmpty { ports = listening.filter { $0 < firstEphemeralPort } }
+    }
     return HolderSurvey(ports: Set(ports.sorted().prefix(DrillProbe.maximumCount)), hasForwarded: !forwarded.isEmpty)
   }
 }

@@ -35,6 +35,9 @@ package struct NetworkBook: Sendable {
   private var reachedMembers: Set<NodeName> = []
   /// By member: see `ServingState.gap`.
   private(set) var gaps: [NodeName: String] = [:]
+  /// Of the standbys whose own rules admit clients: the failed probes that only warn.
+  private var doubtfulProbes: Set<ListenerProbe> = []
+  private(set) var ports: DroppedPorts = DroppedPorts()
   private var brokenSince: [Way: Instant] = [:]
   private var unicastSince: [Way: Instant] = [:]
   private var closedSince: [ListenerProbe: Instant] = [:]
@@ -46,11 +49,13 @@ package struct NetworkBook: Sendable {
   package init() {}
 
   /// Returns an event for the first fault of a kind, and for the end of the last.
+  /// - Parameters:
+  ///   - alike: the members with this node's file.
+  ///   - standbys: the members that get no clients now.
   package mutating func note(
-    _ links: [LinkStatus], sights: [NodeName: NetworkSights], now: Instant
-  ) -> [DisputeBook
-    .Event]
-  {
+    _ links: [LinkStatus], sights: [NodeName: NetworkSights], alike: Set<NodeName> = [], standbys: Set<NodeName> = [],
+    now: Instant
+  ) -> [DisputeBook.Event] {
     let before = faults
     let broken = links.filter { !$0.isHeard }.map { Way(from: $0.other, to: $0.hearer) }
     let unicast = sights.flatMap { node, seen in seen.unicastOnly.map { Way(from: $0, to: node) } }
@@ -62,7 +67,9 @@ package struct NetworkBook: Sendable {
       (seen.deadPools ?? []).map { NetworkFaults.DeadPool(name: $0, holder: node) }
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
-    let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
+    let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }.filter {
+      $0.isOpen || sights[$0.member]?.unprobedPorts?.contains($0.port) != true
+    }
     openPorts = [:]
     for probe in probes where probe.isOpen {
       openPorts[probe.member, default: []].insert(probe.port)
@@ -72,11 +79,19 @@ package struct NetworkBook: Sendable {
     }
     reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
     let closed = ListenerProbe.closed(among: probes, reached: Set(reachedAt.keys))
-    failedProbes = Self.lasting(closed, &closedSince, now).filter {
+    // A fault that has cost a member its clients goes on counting.
+    doubtfulProbes = Set(closed).subtracting(failedProbes).filter { probe in
+      standbys.contains(probe.member) && sights[probe.member]?.droppedPorts != nil
+        && sights[probe.member]?.admittedPorts?.contains { $0.port.number == probe.port } == true
+    }
+    let lasting: Set<ListenerProbe> = Self.lasting(closed, &closedSince, now).filter {
       sights[$0.member]?.overruledPorts?.contains($0.port) != true
     }
+    failedProbes = lasting.subtracting(doubtfulProbes)
+    faults.doubts = Self.causes(lasting.intersection(doubtfulProbes))
     let byMember = Dictionary(grouping: failedProbes, by: \.member)
     forgetPorts(clearedBy: probes, closed: closed)
+    for (member, seen) in sights { closedPorts[member]?.subtract(seen.unprobedPorts ?? []) }
     for probe in byMember.values.joined() where probe.vip == nil {
       closedPorts[probe.member, default: []].insert(probe.port)
     }
@@ -85,9 +100,14 @@ package struct NetworkBook: Sendable {
         + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (run afloat doctor on that node)"
     }
     for holder in byMember.keys { shareBlame(of: holder, sights) }
+    ports.note(sights, alike: alike, now: now)
+    for (member, drops) in ports.drops {
+      faults.closedPorts[member] = "\(member) cannot serve clients: \(drops.dropCause) (run afloat doctor on that node)"
+    }
     noteUnresolved(probes, now: now)
     let told = sights.compactMap { member, seen in seen.serving?.gap.map { Gap(member: member, cause: $0) } }
     gaps = Self.lasting(told, &gapSince, now).reduce(into: [:]) { $0[$1.member] = $1.cause }
+    defer { faults.doubts = faults.doubts.filter { faults.closedPorts[$0.key] == nil } }
     for (member, cause) in gaps { faults.closedPorts[member] = "\(member) cannot serve clients: \(cause)" }
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first?.message, faults.links.first?.message)
@@ -109,7 +129,19 @@ package struct NetworkBook: Sendable {
   var suspectedProbes: [ListenerProbe] { Array(closedSince.keys) }
 
   var suspicions: [NodeName: String] {
-    Dictionary(grouping: suspectedProbes, by: \.member).mapValues { ListenerProbe.cause(Set($0.map(\.port))) }
+    Self.causes(Set(suspectedProbes).subtracting(doubtfulProbes)).merging(ports.suspectedDrops.mapValues(\.dropCause)) {
+      $1
+    }
+  }
+
+  /// Any witness is against these ports, although perhaps not for long yet.
+  func suspectedPorts(of member: NodeName) -> Set<UInt16> {
+    Set(suspectedProbes.filter { $0.member == member }.map(\.port)).union(
+      ports.suspectedDrops[member]?.map(\.port.number) ?? [])
+  }
+
+  private static func causes(_ probes: Set<ListenerProbe>) -> [NodeName: String] {
+    Dictionary(grouping: probes, by: \.member).mapValues { ListenerProbe.cause(Set($0.map(\.port))) }
   }
 
   /// Of two members that reach nothing of each other, either may be the one that is cut off.
@@ -120,7 +152,7 @@ package struct NetworkBook: Sendable {
     else { return }
     for (one, two) in [(holder, other), (other, holder)] {
       faults.closedPorts[one] =
-        "\(one) may be cut off from clients: \(one) and \(two) cannot reach each other's listeners"
+        "\(one) may be cut off from clients: it and \(two) cannot reach each other's listeners"
     }
   }
 

@@ -7,29 +7,59 @@ internal import Kernel
 internal import Primitives
 
 extension NetworkMonitor {
+  private struct Round: Equatable {
+    var members: [NodeName: IPAddress]
+    var binds: [Endpoint]
+    var served: Set<Endpoint>
+    var held: [NodeName: [IPAddress]]
+    var skipped: [NodeName: Set<UInt16>]
+    /// A change of these makes the last results doubtful.
+    var admitted: [NodeName: [VIPPort]]
+    var suspected: Set<ListenerProbe>
+  }
+
+  /// A new failure is probed again so many times, at the short interval.
+  private static let confirmationCount: Int = 2
+
   /// Until the task is cancelled. A member with another file may have other listeners, so it is left out.
   func probeListeners() async {
+    var (last, dueAt, confirmations): (Round?, Instant, Int) = (nil, Clock.monotonic, 0)
     while (try? await Task.sleep(for: .milliseconds(ListenerProbe.interval.milliseconds))) != nil {
       await pollListeningPorts()
-      bindGrader.binds = await onProbingQueue { [vips = vipsWithPorts] in BindGrader.readBinds(for: vips) }
-      let seen = controls.view.elector?.members ?? []
-      let alike = seen.filter { $0.state == .alive && $0.configurationDigest == plan.cluster.digest }.map(\.name)
+      bindGrader.binds = await perform(on: probing) { [vips = vipsWithPorts] in BindGrader.readBinds(for: vips) }
+      let alike: Set<NodeName> = alikeMembers
       let members = probedAddresses(
         of: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node && alike.contains($0.name) })
-      let binds = bindsOfVIPs ?? []
-      let served: [Endpoint] = servedByAnyMember
-      guard !members.isEmpty, !binds.isEmpty || !served.isEmpty else {
-        listenerProbes = []
-        continue
-      }
+      let round: Round = Round(
+        members: Dictionary(uniqueKeysWithValues: members.map { ($0.name, $0.address) }), binds: bindsOfVIPs ?? [],
+        served: Set(servedByAnyMember), held: heldAddresses,
+        skipped: freshReports.compactMapValues { $0.network?.unprobedPorts.map(Set.init) }
+          .merging(survey?.unaskablePorts ?? [:]) { $0.union($1) },
+        admitted: freshReports.compactMapValues { $0.network?.admittedPorts },
+        suspected: Set(networkBook.suspectedProbes))
+      guard exchange(&last, with: round) != round || confirmations > 0 || Clock.monotonic >= dueAt else { continue }
+      dueAt = Clock.monotonic + ListenerProbe.usualInterval - ListenerProbe.interval / 2
       let before: [VIPStatus] = controls.view.elector?.vips ?? []
-      let held = heldAddresses
-      let probes: [ListenerProbe] = await onProbingQueue {
-        ListenerProbe.run(members, binds: binds, served: served, held: held)
+      let probes: [ListenerProbe] = await perform(on: probing) {
+        members.isEmpty || round.binds.isEmpty && round.served.isEmpty
+          ? []
+          : ListenerProbe.run(
+            members, binds: round.binds, served: Array(round.served), held: round.held, skipped: round.skipped)
       }
       let moved: [IPAddress] = addressesMoved(since: before)
+      let failed: [ListenerProbe] = probes.filter { !$0.isOpen }
+      confirmations =
+        failed.isEmpty
+        ? 0 : failed.allSatisfy(listenerProbes.contains) ? max(0, confirmations - 1) : Self.confirmationCount
       listenerProbes = probes.filter { $0.vip.map(moved.contains) != true }
     }
+  }
+
+  /// The living members with this node's file, and this node.
+  var alikeMembers: Set<NodeName> {
+    let seen: [MemberStatus] = controls.view.elector?.members ?? []
+    return Set(
+      seen.filter { $0.state == .alive && $0.configurationDigest == plan.cluster.digest }.map(\.name) + [plan.node])
   }
 
   /// A probe of these may have reached another member, or this node itself behind its firewall.
@@ -40,8 +70,8 @@ extension NetworkMonitor {
     }.flatMap { $0.addresses.map(\.address) }
   }
 
-  func onProbingQueue<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> Value {
-    await withCheckedContinuation { done in probing.async { done.resume(returning: work()) } }
+  func perform<Value: Sendable>(on queue: DispatchQueue, _ work: @escaping @Sendable () -> Value) async -> Value {
+    await withCheckedContinuation { done in queue.async { done.resume(returning: work()) } }
   }
 
   /// The cluster's first interface, unless the clients of all VIPs come by others.
@@ -50,7 +80,7 @@ extension NetworkMonitor {
     return used.first { $0 == plan.cluster.interfaces.first } ?? used.first ?? plan.cluster.interfaces.first
   }
 
-  private func probedAddresses(of members: [MemberConfiguration]) -> [(name: NodeName, address: IPAddress)] {
+  func probedAddresses(of members: [MemberConfiguration]) -> [(name: NodeName, address: IPAddress)] {
     guard let interface = probedInterface, interface != plan.cluster.interfaces.first else {
       return members.map { ($0.name, $0.address) }
     }

@@ -24,7 +24,6 @@ extension NetworkMonitor {
 
   var servedByAnyMember: [Endpoint] {
     let told: Set<Endpoint> = Set(freshReports.values.flatMap { $0.network?.servedPorts ?? [] })
-      .subtracting(freshReports.values.flatMap { $0.network?.restrictedPorts ?? [] })
     let addresses: Set<IPAddress> = told.isEmpty ? [] : Set(plainVIPs.flatMap(\.addresses).map(\.address))
     return told.filter { addresses.contains($0.address) }
   }
@@ -34,7 +33,7 @@ extension NetworkMonitor {
     let held: Set<String> = Set((view.elector?.vips ?? []).filter { $0.role == .holder }.map(\.name))
     let before: [IPAddress: (tcp: SYNWatcher, udp: SYNWatcher?)] = exchange(&watchers, with: [:])
     let probers: [IPAddress] = plan.cluster.members.flatMap(\.addresses) + otherAddresses.byMember.values.joined()
-    var (byTCP, byUDP): (Set<Endpoint>, Set<Endpoint>) = ([], [])
+    var reached: Set<Endpoint> = []
     for address in plainVIPs.filter({ held.contains($0.name) }).flatMap(\.addresses).prefix(Self.maximumWatchedCount)
       .map(\.address)
     {
@@ -46,18 +45,41 @@ extension NetworkMonitor {
       if watchers[address]?.udp == nil, servedPorts.listening.contains(ServedPorts.dns) {
         watchers[address]?.udp = try? SYNWatcher(ofDatagramsAt: address)
       }
-      byTCP.formUnion(targets(watchers[address]?.tcp))
-      byUDP.formUnion(targets(watchers[address]?.udp).filter { $0.port == ServedPorts.dns })
+      reached.formUnion(targets(watchers[address]?.tcp))
+      reached.formUnion(targets(watchers[address]?.udp).filter { $0.port == ServedPorts.dns })
     }
-    let suspected: [UInt16] = networkBook.suspectedProbes.filter { $0.member == plan.node }.map(\.port)
-    servedPorts.note(byTCP: byTCP, byUDP: byUDP, suspected: Set(suspected), now: now)
+    var named: [IPAddress: Set<UInt16>] = [:]
+    for vip in plan.cluster.vips where !vip.requiredPorts.isEmpty {
+      for prefix in vip.addresses { named[prefix.address] = Set(vip.requiredPorts.map(\.number)) }
+    }
+    servedPorts.note(reached, named: named, now: now)
+
+    let served: [String] = plan.cluster.vips.filter { held.contains($0.name) || $0.standbysServe }.map(\.name)
+    passedPorts.note(
+      survey, suspected: networkBook.suspectedPorts(of: plan.node), served: served, members: probers, now: now)
+  }
+
+  /// The ports at which clients have passed wherever a probe has failed.
+  var overruledPorts: [UInt16] {
+    let failed: [ListenerProbe] = networkBook.suspectedProbes.filter { $0.member == plan.node }
+    return Dictionary(grouping: failed, by: \.port).filter { port, probes in
+      probes.allSatisfy { probe in
+        passedPorts.ports.contains { $0.port.number == port && $0.address == probe.vip ?? $0.address }
+      }
+    }.keys.sorted()
+  }
+
+  var unprobedPorts: [UInt16] {
+    let absent: Set<UInt16> = Set(servedByAnyMember.map(\.port)).subtracting(servedPorts.listening)
+      .subtracting(plan.cluster.vips.flatMap(\.requiredPorts).map(\.number)).subtracting(bindsOfVIPs?.map(\.port) ?? [])
+    return absent.union(survey?.unsurePorts ?? []).sorted()
   }
 
   func pollListeningPorts() async {
     let began: Instant = Clock.monotonic
     guard began >= nextPortsPoll, !watchers.isEmpty || !servedByAnyMember.isEmpty else { return }
     let addresses: Set<IPAddress> = Set(plainVIPs.flatMap(\.addresses).map(\.address))
-    if let ports: Set<UInt16> = await onProbingQueue({ try? ConnectionTable.listeningPorts(at: addresses) }) {
+    if let ports: Set<UInt16> = await perform(on: probing, { try? ConnectionTable.listeningPorts(at: addresses) }) {
       servedPorts.listening = ports
     }
     nextPortsPoll = began + min(Clock.monotonic - began, .seconds(1)) * Self.pollShare

@@ -19,8 +19,12 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private var portGrader: PortGrader = PortGrader()
   private var poolGrader: PoolGrader = PoolGrader()
   var bindGrader: BindGrader = BindGrader()
-  /// The plan lacks this section, so it comes from the last status.
-  private var cloud: CloudConfiguration?
+  /// The plan lacks these sections, so they come from the last status.
+  private(set) var cloud: CloudConfiguration?
+  private(set) var directBinds: [DirectListener.Bind] = []
+  var survey: FirewallSurvey?
+  var knowsAllRules: Bool = false
+  var passedPorts: PassedPorts = PassedPorts()
   private var toldFacts: [String: CheckFacts] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
   private var addressesTold: [NodeName: [String: [String]]] = [:]
@@ -47,9 +51,18 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     sights.add(listenerProbes)
     sights.serving = serving(view)
-    sights.servedPorts = servedPorts.acceptedAt.isEmpty ? nil : Array(servedPorts.acceptedAt.keys)
-    sights.restrictedPorts = servedPorts.restricted.isEmpty ? nil : Array(servedPorts.restricted)
-    sights.overruledPorts = servedPorts.overruled.isEmpty ? nil : servedPorts.overruled.sorted()
+    let served: [Endpoint] = servedPorts.acceptedAt.keys.sorted { ($0.port, $0.address) < ($1.port, $1.address) }
+    sights.servedPorts = served.isEmpty ? nil : served
+    let (overruled, unprobed): ([UInt16], [UInt16]) = (overruledPorts, unprobedPorts)
+    (sights.overruledPorts, sights.unprobedPorts) = (
+      overruled.isEmpty ? nil : overruled, unprobed.isEmpty ? nil : unprobed
+    )
+    if let survey, knowsAllRules {
+      sights.admittedPorts = survey.question.targets.map(\.port).filter(survey.admitted.contains)
+      sights.droppedPorts = survey.question.targets.map(\.port).filter {
+        survey.drops[$0] != nil && !passedPorts.ports.contains($0)
+      }
+    }
     sights.otherAddresses = otherAddresses.byMember[plan.node]
     sights.isFallback = isFallback() ? true : nil
     step.report.network = sights
@@ -67,7 +80,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     sources.conditions += channelWatch.conditions(port: plan.cluster.group.port, now: Clock.monotonic)
     sources.network = networkBook.faults
     sources.addressDifferences = addressDifferences()
-    cloud = sources.configuration.cloud
+    (cloud, directBinds) = (sources.configuration.cloud, sources.configuration.directListeners.flatMap(\.bind))
     for (vip, cause) in bindGrader.causes.sorted(by: { $0.key < $1.key }) {
       sources.warn(
         .agentWarning, .vip(vip),
@@ -85,7 +98,10 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     let view = controls.view
     let links = view.elector == nil ? [] : view.links.known(to: plan.node)
     let sights = freshReports.compactMapValues(\.network)
-    for event in networkBook.note(links, sights: sights, now: now) {
+    let holders: [NodeName] = (view.elector?.vips ?? []).compactMap(\.holder)
+    let standbys: Set<NodeName> =
+      plan.cluster.vips.contains(where: \.standbysServe) ? [] : Set(sights.keys).subtracting(holders)
+    for event in networkBook.note(links, sights: sights, alike: alikeMembers, standbys: standbys, now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }
     let hasOtherAddresses = otherAddresses.note(sights, plan.cluster, now: now)
@@ -106,7 +122,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       poolGrader.follow(pools, others: others, isStandby: isStandby, isAlone: isAlone, now: now)
     }
     noteClients(view, now: now)
-    portGrader.follow(view, networkBook, node: plan.node, now: now)
+    portGrader.follow(view, networkBook, node: plan.node)
     tellFacts(view, now: now)
   }
 
@@ -118,7 +134,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     var all: [String: CheckFacts] = [:]
     for vip in electedVIPs where vip.needsBalancer {
       var facts: CheckFacts = CheckFacts()
-      if vip.interface == interface { portGrader.grade(vip, plan, networkBook, now: now, into: &facts) }
+      if vip.interface == interface { portGrader.grade(vip, plan, networkBook, into: &facts) }
       poolGrader.grade(vip, isHeld: held.contains(vip.name), plan, shared: { sharedPools }, now: now, into: &facts)
       if lasting != nil { facts.faults[.listeners] = listenersGap }
       // A deployment may replace a holder's files for a moment, so that gap has to last first.
@@ -131,6 +147,20 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     for vip in served.isEmpty ? [] : plainVIPs {
       all[vip.name] = portGrader.facts(ofPlain: vip, served: served, own: servedPorts, plan, networkBook, now: now)
       if hasOlderCandidate(for: vip.name, view.elector) { all[vip.name]?.advisory = .ports }
+    }
+    for vip in plan.cluster.vips {
+      guard let survey, knowsAllRules, survey.question.targets.contains(where: { $0.port.vip == vip.name }) else {
+        continue
+      }
+      let listens: Bool = served.allSatisfy { end in
+        servedPorts.listening.contains(end.port) || !vip.addresses.contains { $0.address == end.address }
+      }
+      portGrader.grade(
+        rulesOf: vip, survey, isHeld: held.contains(vip.name), mayPass: listens, plan, networkBook,
+        into: &all[vip.name, default: CheckFacts()])
+      if !vip.needsBalancer, hasOlderCandidate(for: vip.name, view.elector) {
+        all[vip.name]?.advisory.formUnion(.ports)
+      }
     }
     for (vip, facts) in bindGrader.grade(vipsWithPorts, held: held, now: now) {
       all[vip, default: CheckFacts()].good.formUnion(facts.good)

@@ -1,26 +1,18 @@
-// Grades the ports of this node's listeners by the other members' probes. Clients may pass where probes do not, as under a rate
-// limit, so one accepted connection clears a holder.
+// Grades this node's ports by its own firewall's rules, and by the other members' probes. `PassedPorts` overrules both.
 
 internal import AgentKit
 internal import Control
 internal import Primitives
 
 struct PortGrader: Sendable {
-  /// A holder has accepted no client for this long before a closed port counts.
+  /// The holder of a VIP without listeners has had no client for this long before a failed probe counts.
   private static let quietTime: TimeSpan = .seconds(5)
 
-  /// By listener.
-  private var accepted: [String: (count: UInt64, at: Instant)] = [:]
   private var listenersWithClients: Set<String> = []
   /// The VIPs that this node has not served all along since its ports were found closed.
   private var unprovenVIPs: Set<String> = []
 
-  mutating func follow(_ view: NodeView, _ book: NetworkBook, node: NodeName, now: Instant) {
-    let before: [String: (count: UInt64, at: Instant)] = exchange(&accepted, with: [:])
-    for listener in view.balancer?.listeners ?? [] {
-      let count: UInt64 = listener.accepted &+ listener.refused
-      accepted[listener.name] = before[listener.name]?.count == count ? before[listener.name] : (count, now)
-    }
+  mutating func follow(_ view: NodeView, _ book: NetworkBook, node: NodeName) {
     listenersWithClients = Set((view.balancer?.listeners ?? []).filter { $0.connections > 0 }.map(\.name))
     let closed: Set<UInt16> = book.closedPorts[node] ?? []
     let wasOpen: Bool = closed.isSubset(of: book.reachedPorts[node] ?? [])
@@ -28,16 +20,41 @@ struct PortGrader: Sendable {
     unprovenVIPs = closed.isEmpty ? [] : unprovenVIPs.union(unproven)
   }
 
+  /// - Parameter mayPass: false if this node lacks a program that the VIP's clients use.
   func grade(
-    _ vip: VIPConfiguration, _ plan: ClusterPlan, _ book: NetworkBook, now: Instant, into facts: inout CheckFacts
+    rulesOf vip: VIPConfiguration, _ survey: FirewallSurvey, isHeld: Bool, mayPass: Bool, _ plan: ClusterPlan,
+    _ book: NetworkBook, into facts: inout CheckFacts
   ) {
+    let drops: Set<VIPPort> = (book.ports.drops[plan.node] ?? []).filter { $0.vip == vip.name }
+    guard !drops.isEmpty else {
+      let ports: [VIPPort] = survey.question.targets.map(\.port).filter {
+        $0.vip == vip.name && book.ports.admitted.contains($0)
+      }
+      if mayPass, !ports.isEmpty, survey.admitted.isSuperset(of: ports),
+        book.suspectedPorts(of: plan.node).isDisjoint(with: ports.map(\.port.number))
+      {
+        facts.good.insert(.ports)
+      }
+      return
+    }
+    let isService: Bool = plan.services.contains { $0.vip == vip.name }
+    // The move would end the connections that the rules still let pass.
+    let isCostly: Bool =
+      (isService || vip.handover == .resets) && drops.contains { survey.drops[$0] == false }
+      && (!vip.needsBalancer || !listenersWithClients.isEmpty)
+    let stays: Bool = isHeld && (plan.paths != .act || isCostly)
+    if stays { facts.advisory.insert(.ports) } else { facts.advisory.remove(.ports) }
+    // A service ignores `advisory`.
+    if !(stays && isService) { facts.faults[.ports] = drops.dropCause }
+  }
+
+  func grade(_ vip: VIPConfiguration, _ plan: ClusterPlan, _ book: NetworkBook, into facts: inout CheckFacts) {
     var (ports, used): (Set<UInt16>, Set<UInt16>) = ([], [])
     for listener in plan.balancer?.listeners ?? [] {
       for bind in listener.bind where vip.addresses.contains(where: { bind.address.receives(at: $0.address) }) {
         ports.insert(bind.port)
         // A move would end the connections of a quorum VIP.
         if vip.servers == .leaseHolder, listenersWithClients.contains(listener.name) { used.insert(bind.port) }
-        if now - (accepted[listener.name]?.at ?? now) < Self.quietTime { used.insert(bind.port) }
       }
     }
     grade(vip, ports: ports, used: used, plan, book, into: &facts)

@@ -43,6 +43,7 @@ package struct ClusterParts: Sendable {
       group.addTask { await PeerRouter(cluster, parts: parts + receivers).run() }
       group.addTask { await reportLoop.serve() }
       group.addTask { await monitor.probeListeners() }
+      group.addTask { await monitor.watchFirewall() }
     }
   }
 

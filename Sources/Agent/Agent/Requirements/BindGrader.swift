@@ -67,7 +67,3 @@ package struct BindGrader: Sendable {
     binds.map { "port \($0) is open only on \($1.sorted().map(\.description).shortList)" }.sorted().shortList
   }
 }
-
-extension VIPConfiguration {
-  var requiredPorts: [TransportPort] { requires.compactMap { if case .port(let port) = $0.kind { port } else { nil } } }
-}

@@ -45,7 +45,7 @@ final class RequirementLoop {
   private var files: [String: File] = [:]
   private var processes: [String: Process] = [:]
   private var interfaces: Set<String> = []
-  private var ports: Set<TransportPort> = []
+  private var ports: [Requirement.Kind: PortRequirement] = [:]
   private var portsDueAt: Instant = .distantFuture
   private var answered: [Requirement.Kind: RequirementAnswer] = [:]
 
@@ -119,12 +119,12 @@ final class RequirementLoop {
       if let found = process.found { poller.remove(found.descriptor) }
       processes[name] = nil
     }
-    (interfaces, ports, portsDueAt) = ([], [], now)
+    (interfaces, ports, portsDueAt) = ([], ports.filter { wanted.contains($0.key) }, now)
     for kind in wanted {
       switch kind {
       case .balancer, .pool: break
       case .interface(let name): interfaces.insert(name)
-      case .port(let port): ports.insert(port)
+      case .port, .portAtVIP: ports[kind] = ports[kind] ?? PortRequirement(kind)
       case .script(let check) where scripts[check] == nil:
         // The same script under other terms is judged as it was until its results say otherwise.
         let same = before.first { $0.key.runsSameCommand(as: check) && $0.value.tally.met != nil }
@@ -208,14 +208,16 @@ final class RequirementLoop {
   private func stepPorts(_ now: Instant) {
     guard now >= portsDueAt else { return }
     portsDueAt = ports.isEmpty ? .distantFuture : now + Self.lookInterval
-    for (isUDP, group) in Dictionary(grouping: ports, by: \.isUDP) {
+    let needsAddresses: Bool = ports.keys.contains { if case .portAtVIP = $0 { true } else { false } }
+    let own: [String: [AddressPrefix]] = needsAddresses ? NetlinkConnection.ownNetworks() : [:]
+    let held: [IPAddress] = needsAddresses ? NetlinkConnection.ownAddresses() : []
+    for (isUDP, group) in Dictionary(grouping: ports.keys, by: { $0.port?.isUDP == true }) {
       guard let all: [Endpoint] = try? ConnectionTable.listeners(isUDP: isUDP) else { continue }
-      for port in group {
-        let ends: [Endpoint] = all.filter { $0.port == port.number }
-        let isMet: Bool = ends.contains { !$0.address.isLoopback }
-        answer(
-          .port(port), met: isMet,
-          isMet ? "a program listens there" : ends.isEmpty ? "no program listens there" : "it is open on loopback only")
+      for kind in group {
+        let binds: Set<IPAddress> = Set(all.filter { $0.port == kind.port?.number }.map(\.address))
+        if let result = ports[kind]?.answer(binds: binds, own: own, held: held, now: now) {
+          answer(kind, met: result.met, result.cause)
+        }
       }
     }
   }
@@ -287,7 +289,9 @@ final class RequirementLoop {
     scripts[check]?.run = nil
     if !run.isOverdue {
       let said = scripts[check]?.lastLine ?? ""
-      judge(check, good: ending == .exited(0), ending.words + (said.isEmpty ? "" : ": \(said)"))
+      let isUnknown: Bool = ending != .exited(0) && check.unit.map(Files.lacksUnit) == true
+      let cause: String = isUnknown ? "it is unknown to systemd" : ending.words + (said.isEmpty ? "" : ": \(said)")
+      judge(check, good: ending == .exited(0), cause)
     }
   }
 

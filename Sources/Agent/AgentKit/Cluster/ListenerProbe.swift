@@ -9,11 +9,13 @@ package import Primitives
 /// One member's result for one port at another member's own address, or at a VIP that the other holds.
 package struct ListenerProbe: Codable, Hashable, Sendable {
   /// A round probes only the first members and the lowest ports.
-  static let maximumMemberCount = 8
+  package static let maximumMemberCount = 8
   package static let maximumPortCount = 16
   /// Of one holder's VIPs.
   static let maximumAddressCount = 2
   package static let interval = TimeSpan.seconds(3)
+  /// Rounds are this far apart while nothing changes, so they trip no rate limit.
+  package static let usualInterval: TimeSpan = .seconds(20)
   package static let timeout = TimeSpan.seconds(2)
   /// A member that has just started is probed, and has probed the others, within this time.
   package static let firstVerdict = TimeSpan.seconds(7)
@@ -37,19 +39,21 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   /// At the `served` ports of other programs, only the firewall is in question, so a refusal passes at the VIP too.
   package static func run(
     _ members: [(name: NodeName, address: IPAddress)], binds: [Endpoint], served: [Endpoint],
-    held: [NodeName: [IPAddress]]
+    held: [NodeName: [IPAddress]], skipped: [NodeName: Set<UInt16>]
   ) -> [ListenerProbe] {
     let binds: [Endpoint] = binds + served
     let ports = Set(binds.map(\.port)).sorted().prefix(maximumPortCount)
     let targets = members.prefix(maximumMemberCount).flatMap { member in
-      ports.map { (member.name, Endpoint(address: member.address, port: $0)) }
+      ports.filter { skipped[member.name]?.contains($0) != true }
+        .map { (member.name, Endpoint(address: member.address, port: $0)) }
     }
     // A probe of a VIP in another network would leave by a router.
     let networks = NetlinkConnection.ownNetworks().values.joined()
     let atVIPs = members.prefix(maximumMemberCount).flatMap { member in
       let near = (held[member.name] ?? []).filter { vip in networks.contains { $0.contains(vip) } }
       return near.prefix(maximumAddressCount).flatMap { vip in
-        ports.filter { port in binds.contains { $0.port == port && $0.address.receives(at: vip) } }
+        ports.filter { skipped[member.name]?.contains($0) != true }
+          .filter { port in binds.contains { $0.port == port && $0.address.receives(at: vip) } }
           .map { (member.name, Endpoint(address: vip, port: $0)) }
       }
     }

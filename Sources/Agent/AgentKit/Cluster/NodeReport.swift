@@ -132,8 +132,14 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   package var serving: ServingState?
   /// See `ServedPorts`.
   package var servedPorts: [Endpoint]?
-  package var restrictedPorts: [Endpoint]?
+  /// Clients have been served at these ports since their probes began to fail.
   package var overruledPorts: [UInt16]?
+  /// The member's firewall surely drops new connections to these. Nil if its rules are unknown.
+  package var droppedPorts: [VIPPort]?
+  /// Its rules let a typical client reach these.
+  package var admittedPorts: [VIPPort]?
+  /// A probe of these would prove nothing, because its firewall may drop only the probe, or no program listens.
+  package var unprobedPorts: [UInt16]?
   /// See `OtherAddresses`.
   package var otherAddresses: [IPAddress]?
   /// The node has refused its file at the start, and runs on the last accepted one.

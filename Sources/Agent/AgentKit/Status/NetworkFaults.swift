@@ -30,6 +30,8 @@ package struct NetworkFaults: Equatable, Sendable {
   package var links: [BrokenLink] = []
   /// By member that could not serve a VIP's clients: the reason.
   package var closedPorts: [NodeName: String] = [:]
+  /// By standby: the probes that fail although its own firewall lets clients pass.
+  package var doubts: [NodeName: String] = [:]
   /// Members that run on their last accepted file.
   package var fallbacks: [NodeName] = []
   /// A warning about multicasts that do not arrive.

@@ -28,8 +28,12 @@ struct afloat_host_rule {
   uint16_t source_port; // of TCP; 0: any packet
   uint32_t priority, table;
 };
-// Removing takes the first of Afloat's rules that fits; an address of zeros fits all.
+// Removing takes the first of Afloat's rules that fits, at any priority; an address of zeros fits all.
 int afloat_netlink_change_rule(struct afloat_netlink *connection, int adds, const struct afloat_host_rule *rule);
+// The lowest priority above 0 among other programs' rules, or 0 if they cannot be listed.
+uint32_t afloat_first_rule_priority(uint8_t family);
+// A number that changes with every transaction of nftables, or 0 if it cannot be read.
+uint32_t afloat_nftables_generation(void);
 
 // The ends as they appear on the link.
 struct afloat_translated {

@@ -37,7 +37,8 @@ extension FirstFile {
         .application(port: $0, listener: job.listenerPort, isTCP: job.tcp, servers: job.hosts)
       }
         ?? (job.postgresql ? Self.database(for: (route.yaml == nil ? prefix : own).network) : .plain))
-    (requirements, reach, cloud) = (job.requirements, route.yaml, try route.section())
+    (requirements, reach, cloud) = (job.requirements(at: vip, on: interface), route.yaml, try route.section())
+    mayUseVIP = job.mayUseVIP
     isVirtualMachine = announcement == .cloud || Self.detectsHypervisor
     let family: String = vip.family == .v4 ? "ipv4" : "ipv6"
     forwardsPackets = (try? Files.read("/proc/sys/net/\(family)/conf/all/forwarding"))?.first == UInt8(ascii: "1")
@@ -66,7 +67,7 @@ extension FirstFile {
     let named = all.filter { $0.0 == interface && $0.1.address.family == vip.family }
     let fitting = (interface == nil ? all : named).filter { $0.1.contains(vip) }
     if let best = fitting.max(by: { $0.1.length < $1.1.length }) ?? named.first { return best }
-    let source: IPAddress? = IPAddress(vip.family == .v4 ? "198.51.100.1" : "2001:db8:ffff::1").flatMap(Host.source)
+    let source: IPAddress? = DefaultRoute.targets(vip.family).compactMap(Host.source).first
     if isRouted, interface == nil, let uplink = all.first(where: { $0.1.address == source }) { return uplink }
     let known = all.map { "\($0.1) on \($0.0)" }.joined(separator: ", ")
     let problem =

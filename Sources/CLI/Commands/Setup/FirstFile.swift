@@ -23,6 +23,8 @@ package struct FirstFile {
   package var isVirtualMachine = false
   /// The host routes packets, as for containers.
   package var forwardsPackets: Bool = false
+  /// Programs on the members hold connections to the VIP, which a false alarm would reset.
+  package var mayUseVIP: Bool = false
   /// These are YAML already.
   var requirements: [String] = []
   var reach: String?
@@ -60,7 +62,8 @@ package struct FirstFile {
   package var profile: (name: String, effect: String)? {
     guard isVirtualMachine else { return nil }
     switch purpose {
-    case .application where announcement == .arp, .plain where announcement == .arp && !forwardsPackets:
+    case .application where announcement == .arp && !mayUseVIP,
+      .plain where announcement == .arp && !forwardsPackets && !mayUseVIP:
       return ("vm-fast", "connections survive short VM pauses")
     default: return ("vm", "slower failover that tolerates VM pauses")
     }

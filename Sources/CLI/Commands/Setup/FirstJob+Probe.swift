@@ -3,15 +3,19 @@
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Settings
 
 extension FirstJob {
   /// Further servers are left to the health checks, and further ports get no warning.
-  private static let maximumProbeCount: Int = 4
+  static let maximumProbeCount: Int = 4
 
   /// Returns warnings about faults of the application. Throws if the file itself would be wrong.
   func probe(own: IPAddress, vip: IPAddress) throws -> [String] {
-    guard let app else { return postgresql ? [] : bindWarnings(at: vip) + sourceWarnings(own: own, vip: vip) }
-    var (addresses, warnings): ([IPAddress], [String]) = (servers == nil ? [own] : [], [])
+    let unknown: [String] = followUnit.compactMap(SystemdUnit.fullName).filter(Files.lacksUnit).map {
+      "the unit \($0) is unknown to systemd (check its name with `systemctl list-unit-files`)"
+    }
+    guard let app else { return postgresql ? [] : unknown + bindWarnings(at: vip) + sourceWarnings(own: own, vip: vip) }
+    var (addresses, warnings): ([IPAddress], [String]) = (servers == nil ? [own] : [], unknown)
     for (place, host) in hosts.enumerated() {
       if let address: IPAddress = IPAddress(host) {
         addresses.append(address)
@@ -34,7 +38,7 @@ extension FirstJob {
     return warnings
   }
 
-  private var followedPorts: [TransportPort] { followPort.compactMap { TransportPort($0) } }
+  var followedPorts: [TransportPort] { followPort.compactMap { TransportPort($0) } }
 
   private static func expectHTTP(at end: Endpoint) throws -> [String] {
     let remedy: String = "add --tcp and --port to pass it on unchanged, or give --app a port with plain HTTP"
@@ -65,7 +69,7 @@ extension FirstJob {
     ]
   }
 
-  private static func binds(of port: TransportPort) -> [IPAddress] {
+  static func binds(of port: TransportPort) -> [IPAddress] {
     ((try? ConnectionTable.listeners(isUDP: port.isUDP)) ?? []).filter { $0.port == port.number }.map(\.address)
   }
 

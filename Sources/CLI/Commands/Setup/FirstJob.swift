@@ -2,6 +2,7 @@
 
 internal import ArgumentParser
 internal import Control
+internal import Kernel
 internal import Primitives
 
 struct FirstJob: ParsableArguments {
@@ -30,10 +31,37 @@ struct FirstJob: ParsableArguments {
   var listenerPort: UInt16 { port ?? (tcp ? app : nil) ?? 80 }
 
   /// As entries of `requires`.
-  var requirements: [String] {
+  private var requirements: [String] {
     [("process", followProcess), ("unit", followUnit), ("port", followPort)].flatMap { kind, values in
       values.map { "{\(kind): \(FirstFile.scalar($0))}" }
     }
+  }
+
+  /// A name may stand for several programs, so their ports that could serve the VIP are required too.
+  func requirements(at vip: IPAddress, on interface: String) -> [String] {
+    guard app == nil else { return requirements }
+    let own: [IPAddress] = (NetlinkConnection.ownNetworks()[interface] ?? []).map(\.address).filter { !$0.isLinkLocal }
+    func receives(_ port: TransportPort, at addresses: [IPAddress]) -> Bool {
+      Self.binds(of: port).contains { $0 == .anyV6 || addresses.contains(where: $0.receives) }
+    }
+    // DHCP uses no VIP, programs send from high UDP ports, and Docker's ports belong to its containers.
+    let units: [String] = followUnit.filter { !$0.hasPrefix("docker") }
+    let found: Set<TransportPort> = ProgramPorts.find(processes: followProcess, units: units)
+      .filter { !($0.isUDP && ($0.number >= 1024 || [67, 547].contains($0.number))) && receives($0, at: [vip] + own) }
+    // Name servers bind each address as it appears. Beside a port on all addresses, any other such port is a helper's.
+    let hasWildcard: Bool = found.contains { receives($0, at: [vip]) }
+    let ports: Set<TransportPort> = found.filter { !hasWildcard || $0.number == 53 || receives($0, at: [vip]) }
+      .subtracting(followedPorts)
+    return requirements
+      + ports.sorted { ($0.number, $0.description) < ($1.number, $1.description) }.prefix(Self.maximumProbeCount)
+      .map { "{port: \($0), at_vip: yes}" }
+  }
+
+  /// Programs on the members probably connect to the VIP, as on the control plane of Kubernetes or in a database cluster.
+  var mayUseVIP: Bool {
+    tcp && servers == nil || followedPorts.contains(TransportPort(6443))
+      || (followProcess + followUnit).contains { name in ["kube", "k3s", "k0s", "rke2"].contains(where: name.hasPrefix)
+      }
   }
 
   func validate() throws {

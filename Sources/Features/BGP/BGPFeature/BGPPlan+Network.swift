@@ -7,8 +7,7 @@ internal import Kernel
 internal import Primitives
 
 extension BGPPlan {
-  /// Documentation addresses, which only a default route covers. No packet is sent there.
-  private static let distant = [IPAddress(v4: 0xcb00_71fe), IPAddress(v6High: 0x2001_0db8_ffff_ffff, low: 1)]
+  private static let distant: [IPAddress] = DefaultRoute.targets(.v4) + DefaultRoute.targets(.v6)
 
   /// The interfaces of the default routes and of the sessions, including bridges and tunnels.
   func uplinks(of sessions: [Session], among links: [NetworkLink]) -> Set<String> {

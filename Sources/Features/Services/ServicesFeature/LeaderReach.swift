@@ -29,7 +29,7 @@ struct LeaderReach: Sendable {
       for (member, told) in elector.grades(for: vip) { grades[member] = told }
     }
     var better: [NodeName] = fitness.successors(of: plan.node, among: grades, leader: leader, now: now)
-    var cause: String? = grades[plan.node]?.bad.pathFault.map { "this node \($0.predicate)" }
+    var cause: String? = grades[plan.node]?.bad.serviceFault.map { "this node \($0.predicate)" }
     let shutOut: [NodeName] = leader == plan.node ? views.replicasShutOut(in: service.name) : []
     closedSince = shutOut.isEmpty ? nil : closedSince ?? now
     if let closedSince, now >= closedSince + Self.closedGracePeriod {
@@ -47,9 +47,16 @@ struct LeaderReach: Sendable {
   /// A target that the leader beats would hand the service back at once.
   func risk(ofMoving service: String, from leader: NodeName?, to target: String) -> Risk? {
     guard let leader, let best: Grades = grades[leader], let other: Grades = NodeName(target).flatMap({ grades[$0] }),
-      ServiceFitness.beats(best, other), let fault = other.bad.pathFault
+      ServiceFitness.beats(best, other), let fault = other.bad.serviceFault
     else { return nil }
     return Risk(
       .successorCutOff, "\(service) would lose its clients, because \(target) \(fault.predicate)", remedy: fault.remedy)
+  }
+}
+
+extension Checks {
+  var serviceFault: (predicate: String, remedy: String)? {
+    pathFault
+      ?? (contains(.ports) ? ("has a firewall that drops the service's port", "run afloat doctor on that node") : nil)
   }
 }

@@ -146,7 +146,7 @@ extension ServiceCoordinator {
     let grades: [NodeName: Grades] = elector.grades(for: vip).reduce(into: [:]) { $0[$1.member] = $1.grades }
     let voters: [NodeName] = plan.cluster.members.filter { $0.role == .voter && heirs.contains($0.name) }.map(\.name)
     guard voters.allSatisfy({ ServiceFitness.beats(grades[leader] ?? Grades(), grades[$0] ?? Grades()) }),
-      let first: NodeName = voters.first, let fault = grades[first]?.bad.pathFault
+      let first: NodeName = voters.first, let fault = grades[first]?.bad.serviceFault
     else { return nil }
     return "service \(service) would lose its clients, because \(first) \(fault.predicate)"
   }

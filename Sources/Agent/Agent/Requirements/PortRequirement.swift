@@ -1,0 +1,39 @@
+// Judges a `port` requirement by the addresses at which sockets are bound.
+
+package import AgentKit
+package import Control
+package import Primitives
+
+package struct PortRequirement: Sendable {
+  /// Some programs bind an address only once it appears, and a hook may have to restart them.
+  private static let graceTime: TimeSpan = .seconds(10)
+
+  private let kind: Requirement.Kind
+  private var hasVIPSince: Instant?
+  /// These binds have missed the VIP. The fault outlasts the holder's term, so the VIP does not circle.
+  private var failedBinds: Set<IPAddress>?
+
+  package init(_ kind: Requirement.Kind) { self.kind = kind }
+
+  /// `own` has this host's addresses by interface, and `held` also has its VIPs.
+  package mutating func answer(binds: Set<IPAddress>, own: [String: [AddressPrefix]], held: [IPAddress], now: Instant)
+    -> RequirementAnswer
+  {
+    func unmet(_ cause: String) -> RequirementAnswer { RequirementAnswer(met: false, cause: cause) }
+    func receives(at address: IPAddress) -> Bool { binds.contains { $0 == .anyV6 || $0.receives(at: address) } }
+    let met: RequirementAnswer = RequirementAnswer(met: true, cause: "a program listens there")
+    if failedBinds != binds { failedBinds = nil }
+    if binds.allSatisfy(\.isLoopback) {
+      return unmet(binds.isEmpty ? "no program listens there" : "it is open on loopback only")
+    }
+    guard case .portAtVIP(_, let addresses, let interface) = kind else { return met }
+    let isMissed: Bool =
+      held.contains(where: addresses.contains) && !addresses.contains(where: receives)
+    hasVIPSince = isMissed ? hasVIPSince ?? now : nil
+    if now - (hasVIPSince ?? now) >= Self.graceTime { failedBinds = binds }
+    let near: [IPAddress] = (own[interface] ?? []).map(\.address).filter { !$0.isLoopback && !$0.isLinkLocal }
+    if failedBinds == nil, (addresses + near).contains(where: receives) { return met }
+    let place: String = failedBinds == nil ? "interface \(interface)" : "the VIP"
+    return unmet("it is open only on \(binds.sorted().map(\.description).shortList), and not on \(place)")
+  }
+}

@@ -1,0 +1,107 @@
+// The witnesses of a member's ports: its firewall's rules, its clients, and its sockets.
+
+import Agent
+import AgentKit
+import Control
+import FirewallRules
+import Primitives
+import Testing
+
+private let (n1, n2) = (NodeName("n1")!, NodeName("n2")!)
+private let (own, peer, vip) = (IPAddress("192.0.2.11")!, IPAddress("192.0.2.12")!, IPAddress("192.0.2.100")!)
+private let web = VIPPort("web", vip, TransportPort(80))
+private func second(_ count: Int64) -> Instant { Instant(nanoseconds: 0) + .seconds(10_000 + count) }
+
+@Suite struct `A host's rules` {
+  private func survey(_ rules: String..., policy: String = "ACCEPT", nat: String = "") -> FirewallSurvey {
+    let text =
+      "*filter\n:INPUT \(policy) [0:0]\n" + rules.map { "-A INPUT \($0)\n" }.joined()
+      + "*nat\n:PREROUTING ACCEPT [0:0]\n\(nat)"
+    var question = FirewallSurvey.Question()
+    (question.targets, question.interface, question.own, question.peers) = (
+      [.init(web, on: ["eth0"])], "eth0", [own], [n2: peer]
+    )
+    return FirewallSurvey(Firewall(IPTables.read(text, family: .v4)), question)
+  }
+
+  @Test func `drop a port surely, with or without its open connections`() {
+    #expect(survey("-d 192.0.2.100/32 -j DROP").drops == [web: true])
+    #expect(survey("-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT", policy: "DROP").drops == [web: false])
+    #expect(survey("-i eth1 -j DROP").drops.isEmpty)
+  }
+
+  @Test(arguments: [
+    "-s 192.0.2.12/32 -p tcp --dport 80 -j REJECT", "-p tcp --dport 80 -m recent --update --hitcount 6 -j DROP",
+  ])
+  func `only silence the probes with a ban or a rate limit`(rule: String) {
+    #expect(survey(rule).drops.isEmpty && survey(rule).unsurePorts == [80] && survey(rule).unaskablePorts.isEmpty)
+  }
+
+  @Test func `that admit only certain clients leave the port to the probes`() {
+    let tight = survey("-s 198.51.100.7/32 -j ACCEPT", policy: "DROP")
+    #expect(tight.drops.isEmpty && tight.admitted.isEmpty && tight.unsurePorts.isEmpty)
+  }
+
+  @Test func `that drop a peer's replies keep this node from probing it`() {
+    #expect(survey("-s 192.0.2.12/32 -j DROP").unaskablePorts == [n2: [80]])
+  }
+
+  @Test func `say nothing of a container's published port`() {
+    #expect(
+      survey(policy: "DROP", nat: "-A PREROUTING -p tcp --dport 80 -j DNAT --to-destination 198.51.100.2:80").drops
+        .isEmpty)
+  }
+
+  @Test func `count only where they differ from another member's, and go on counting without it`() {
+    func sights(_ dropped: [NodeName: [VIPPort]]) -> [NodeName: NetworkSights] {
+      dropped.mapValues {
+        var one = NetworkSights()
+        (one.droppedPorts, one.admittedPorts) = ($0, $0.isEmpty ? [web] : [])
+        return one
+      }
+    }
+    var ports = DroppedPorts()
+    let steps: [[NodeName: [VIPPort]]] = [
+      [n1: [web]], [n1: [web], n2: [web]], [n1: [web], n2: []], [n1: [web], n2: []], [n1: [web]],
+      [n1: [web], n2: [web]],
+    ]
+    let found = steps.enumerated().map { index, step in
+      ports.note(sights(step), alike: [n1, n2], now: second(Int64(index) * 5))
+      return ports.drops == [n1: [web]]
+    }
+    #expect(found == [false, false, false, true, true, false])
+  }
+}
+
+@Suite struct `A port of the user's program` {
+  private let panel = Endpoint(address: vip, port: 9090)
+
+  @Test func `counts after several clients, unless the VIP names others`() {
+    for (named, counts) in [([:], [0, 0, 1]), ([vip: [80]], [0, 0, 0]), ([vip: [9090]], [1, 1, 1])]
+      as [([IPAddress: Set<UInt16>], [Int])]
+    {
+      var ports = ServedPorts()
+      ports.listening = [80, 9090]
+      let found = (Int64(0)..<3).map {
+        ports.note([panel], named: named, now: second($0))
+        return ports.acceptedAt.count
+      }
+      #expect(found == counts)
+    }
+  }
+
+  @Test func `must be on the VIP's interface, and at the VIP once this node has it`() {
+    var requirement = PortRequirement(.portAtVIP(TransportPort(53, isUDP: true), addresses: [vip], interface: "eth0"))
+    let guests = IPAddress("203.0.113.1")!
+    func isMet(_ binds: Set<IPAddress>, holds: Bool, at time: Int64) -> Bool {
+      let networks = ["eth0": [AddressPrefix(address: own, length: 24)!]]
+      return requirement.answer(binds: binds, own: networks, held: holds ? [vip] : [], now: second(time)).met
+    }
+    #expect(!isMet([guests], holds: false, at: 0))
+    #expect(isMet([own, guests], holds: false, at: 1))
+    #expect(isMet([own], holds: true, at: 2))
+    #expect(!isMet([own], holds: true, at: 12))
+    #expect(!isMet([own], holds: false, at: 13))
+    #expect(isMet([.anyV4], holds: true, at: 14))
+  }
+}

@@ -1,0 +1,67 @@
+"""The host's rules and the peers' probes judge a member's ports, and clients overrule both."""
+
+import time
+
+import pytest
+
+from lab import wait_until
+from lab.zone import ask, refused, succeeded
+
+
+def codes(agent):
+    return {one["code"] for one in ask(agent, "status")["conditions"]}
+
+
+def pair(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="200ms")
+    holder = cluster.holder()
+    wait_until(lambda: all("ports" in one["good"] for one in ask(holder, "vips")[0]["checks"]), 20, "good ports", every=0.3)
+    return cluster, holder, next(one for one in cluster.agents if one is not holder)
+
+
+def add_rule(agent, rule):
+    agent.host.run("nft", f"add table inet wall {{ chain in {{ type filter hook input priority 0; {rule}; }}; }}")
+
+
+def test_a_rule_against_the_vip_shows_on_a_standby_and_moves_it_from_a_holder(stage):
+    cluster, holder, standby = pair(stage)
+    add_rule(standby, f"ip daddr {cluster.vip} drop")
+    wait_until(lambda: "node_cannot_serve" in codes(holder), 20, "the condition", every=0.3)
+    assert f"its firewall drops TCP port 80 at {cluster.vip}" in " ".join(refused(holder.afloat("drain")).split())
+    standby.host.run("nft", "flush ruleset")
+    add_rule(holder, f"ip daddr {cluster.vip} drop")
+    assert cluster.wait_for_holder(other_than=holder) is standby
+
+
+def test_a_ban_and_a_rate_limit_cause_nothing(stage):
+    cluster, holder, standby = pair(stage)
+    add_rule(standby, f"ip saddr {holder.host.address} tcp dport 80 reject")
+    add_rule(holder, "tcp dport 80 tcp flags syn limit rate over 1/hour burst 1 packets drop")
+    for _ in range(28):
+        time.sleep(1)
+        assert not codes(holder) & {"node_cannot_serve", "probe_failing"}
+    assert cluster.holders() == [holder]
+    succeeded(holder.afloat("drain", "--check"))
+
+
+def test_a_filter_in_the_switch_warns_of_a_standby_and_moves_the_vip_from_a_holder(stage):
+    cluster, holder, standby = pair(stage)
+    rule = f"oifname {standby.name} tcp dport 80 drop"
+    cluster.lan._nft(f"add table bridge wall {{ chain pass {{ type filter hook forward priority 1; {rule}; }}; }}")
+    wait_until(lambda: "probe_failing" in codes(holder), 45, "the warning", every=0.5)
+    assert "node_cannot_serve" not in codes(holder)
+    succeeded(holder.afloat("drain", "--check"))
+    cluster.lan._nft(f"flush table bridge wall; add rule bridge wall pass oifname {holder.name} tcp dport 80 drop")
+    assert cluster.wait_for_holder(60, other_than=holder) is standby
+
+
+@pytest.mark.slow
+def test_a_holder_keeps_the_vip_while_clients_pass_a_filter_that_stops_the_probes(stage):
+    cluster, holder, standby = pair(stage)
+    time.sleep(5)
+    cluster.lan._nft(f"add rule bridge lab pass iifname {standby.name} oifname {holder.name} tcp dport 80 drop")
+    for _ in range(45):
+        cluster.lan.client.run("curl", "-sf", "--noproxy", "*", f"http://{cluster.vip}/")
+        time.sleep(1)
+        assert "node_cannot_serve" not in codes(holder)
+    assert cluster.holders() == [holder]
