@@ -48,7 +48,7 @@ import Testing
       $0.view.elector?.vips[0].holder = nil
       $0.view.elector?.voters = VotersStatus(voters: [], silent: [], uncounted: [], missing: 1, missingFor: .seconds(1))
     }
-    #expect(found == (uptime == 1 ? [] : ["no_quorum/voters", "critical/vip/web"]))
+    #expect(found == (uptime == 1 ? [] : ["critical/vip/web", "no_quorum/voters"]))
   }
 
   @Test("a drained member may be away") func drained() throws {
