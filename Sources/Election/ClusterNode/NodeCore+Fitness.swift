@@ -71,7 +71,7 @@ extension NodeCore {
     }
     var grades: Grades = vips[slot].fitness.grades(in: situation, now: now)
     // The end of its lease silences such a holder.
-    if vips[slot].lease != nil { grades.isDeaf = false }
+    if vips[slot].needsLease { grades.isDeaf = false }
     guard !grades.faults.isEmpty, situation.isEligible || reason == .requirementsUnmet(strict: false) else {
       return grades
     }

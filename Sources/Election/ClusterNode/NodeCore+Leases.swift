@@ -9,7 +9,7 @@ import Quorum
 
 extension NodeCore {
   /// Only a lease lets this node answer for the VIP. Not while it is held since before the configuration asked for that.
-  func isLeased(_ slot: Int) -> Bool { vips[slot].lease != nil && !vips[slot].isHeldUnleased }
+  func isLeased(_ slot: Int) -> Bool { vips[slot].needsLease && !vips[slot].isHeldUnleased }
 
   func leads(_ slot: Int, now: Instant) -> Bool {
     if let service = vips[slot].service { return isServiceOpen(service, now: now) }
@@ -53,7 +53,7 @@ extension NodeCore {
   /// The first look at a VIP that is claimed. True if its lease has ended, and the VIP with it.
   mutating func stepLease(_ vip: VIPIndex, now: Instant, effects: inout EffectBuffer) -> Bool {
     let slot = vip.value
-    guard vips[slot].lease != nil, vips[slot].isClaimed else { return false }
+    guard vips[slot].needsLease, vips[slot].isClaimed else { return false }
     let leads = seekLease(slot, now: now)
     if leads { vips[slot].isHeldUnleased = false }
     guard !leads, isLeased(slot) else { return false }
@@ -63,7 +63,7 @@ extension NodeCore {
 
   /// When the VIP is to be looked at again because of its lease: at its end, or soon while somebody may come to be heard.
   mutating func noteLeaseDeadline(_ slot: Int, now: Instant) {
-    if vips[slot].lease == nil {
+    if !vips[slot].needsLease {
       vips[slot].leaseCheckAt = .distantFuture
     } else if vips[slot].isClaimed, isLeased(slot), voting.isVoter {
       vips[slot].leaseCheckAt = voting.local(voting.leases.end(leaseIndex(ofVIP: slot)))
@@ -74,7 +74,7 @@ extension NodeCore {
 
   /// Call after an answer to this node may have been counted.
   mutating func noteWonLeases(now: Instant) {
-    for slot in 0..<vipCount where vips[slot].lease != nil && !vips[slot].isClaimed && leads(slot, now: now) {
+    for slot in 0..<vipCount where vips[slot].needsLease && !vips[slot].isClaimed && leads(slot, now: now) {
       evaluateAllWanted = true
     }
   }
@@ -84,7 +84,7 @@ extension NodeCore {
     vips[slot].lease = lease
     guard lease != nil else { return endLease(slot, now: now) }
     // It goes on without a lease until it has the first one.
-    if before.lease == nil, before.isClaimed, before.nameHash == vips[slot].nameHash, vips[slot].service == nil {
+    if !before.needsLease, before.isClaimed, before.nameHash == vips[slot].nameHash, vips[slot].service == nil {
       vips[slot].isHeldUnleased = true
     }
   }

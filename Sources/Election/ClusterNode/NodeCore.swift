@@ -172,7 +172,7 @@ struct NodeCore: ~Copyable {
     if !record.hasCarrier, !faults.contains(.vipCarrierIgnored) { return .noCarrier }
     if let failedUntil = record.failedUntil, now < failedUntil { return .addressFailed }
     if listening, !record.isClaimed { return .starting }
-    if record.lease != nil, let reason = leaseIneligibility(vip.value, now: now) { return reason }
+    if record.needsLease, let reason = leaseIneligibility(vip.value, now: now) { return reason }
     if let until = record.heldUnheardUntil, now < until { return .unheard }
     if let unheardUntil = record.unheardUntil, now < unheardUntil { return .starting }
     guard record.isConditional else { return nil }

@@ -183,7 +183,7 @@ extension NodeCore {
 
   /// The connections stay even without a known successor, because the lost routes may carry the heartbeats and the tunnel too.
   private func outlastsRoute(_ vip: VIPIndex) -> Bool {
-    vips[vip.value].isUnrouted && vips[vip.value].isGated && vips[vip.value].lease == nil && !leaving
+    vips[vip.value].isUnrouted && vips[vip.value].isGated && !vips[vip.value].needsLease && !leaving
   }
 
   /// Lets go at once. A rival that it yields to is told: it may never have heard of this claim, and must announce anew.

@@ -33,7 +33,7 @@ extension NodeCore {
   /// A direct cable loses its carrier at both ends, also when one member loses power. So a pair then goes by the responses on the
   /// VIP's own link: a standby takes a VIP that has none, and a holder yields to any other claim.
   func goesByAnswers(_ slot: Int) -> Bool {
-    !hasCarrier && heedsAnswers && otherMemberCount == 1 && vips[slot].hasOwnLink && vips[slot].lease == nil
+    !hasCarrier && heedsAnswers && otherMemberCount == 1 && vips[slot].hasOwnLink && !vips[slot].needsLease
       && vips[slot].hasCarrier
   }
 

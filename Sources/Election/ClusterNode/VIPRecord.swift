@@ -46,6 +46,7 @@ struct VIPRecord: Sendable {
   var addresses: UInt32 = 0
   /// Of a VIP with `quorum: majority`.
   var lease: TimeSpan?
+  var needsLease: Bool { lease != nil }
   /// It was held when the configuration began to ask for a lease, and has had none yet.
   var isHeldUnleased = false
   var leaseCheckAt = Instant.distantFuture
