@@ -55,6 +55,7 @@ class Procedure:
             scene.move_to(self.holder)
             time.sleep(CLEAN)
         self.named = [name for name in reports.successors(self.holder) if name != node.name]
+        self.is_holder_struck = node is self.holder
         self.gains, scene.wrong_forecasts = scene.gains(), self.seen.wrong_forecasts
         moves, began = scene.moves(), time.time()
         try:
@@ -147,8 +148,10 @@ class Procedure:
 
     def _observe_successor(self) -> None:
         takers = sorted(set(self.scene.gains() - self.gains) - {self.holder.name})
-        if takers and self.named and self.named[0] not in takers:
-            self.seen.wrong_forecasts.append(f"explain named {self.named[0]}, but {' and '.join(takers)} took over")
+        # An earlier release publishes no list, and the struck standby is not in this one.
+        is_due = self.named or (self.is_holder_struck and Trait.OLDER not in self.scene.traits)
+        if takers and is_due and (first := next(iter(self.named), "nobody")) not in takers:
+            self.seen.wrong_forecasts.append(f"explain named {first}, but {' and '.join(takers)} took over")
 
     def _observe_status(self, nodes: list[Node], moments: list[float]) -> None:
         for moment in moments:

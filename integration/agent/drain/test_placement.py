@@ -1,5 +1,6 @@
 """The status names the successors, and planned changes foresee a VIP without a holder."""
 
+import re
 import time
 from pathlib import Path
 
@@ -54,6 +55,26 @@ def test_rolling_stops_at_a_member_that_loses_a_requirement_after_the_command(st
     assert cluster.holders() == [n1]
 
 
+def test_rolling_stops_at_a_member_that_loses_its_default_route(stage):
+    cluster = with_files(stage, 2, prefer="[n1, n2]")
+    n1, n2 = cluster.agents
+    for host in cluster.lan.nodes:
+        host.run("ip", "route", "add", "default", "via", cluster.lan.client.address)
+    wait_until(lambda: all("route" in one["good"] for one in n1.query("vips")[0]["checks"]), 30, "the routes", every=0.3)
+    done = n1.afloat("rolling", "--label", "core", "--timeout", "15s", "--", "ip", "-n", n2.host.namespace, "route", "del", "default")
+    assert done.returncode == 4 and "has no IPv4 default route" in " ".join((done.stdout + done.stderr).split()), done
+    assert cluster.holders() == [n1]
+
+
+def test_a_standby_foresees_the_loss_of_a_server_that_only_the_holder_reaches(stage):
+    cluster = stage.cluster(nodes=2, backends=1, vip_options={"requires": "[{pool: app, strict: yes}]"})
+    holder = cluster.holder()
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    cluster.lan.cut([standby.host], cluster.lan.backends)
+    wait_until(lambda: standby.server_states() == {"b1": "down"}, 10, "the failed checks")
+    assert "VIP web would have no holder" in refusal(standby, 1, "server", "app/b1", "maint")
+
+
 def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
     cluster = stage.cluster(nodes=2, backends=2, vip_options={"requires": "[{pool: app, at_least: 2, strict: yes}]"})
     n1 = cluster["n1"]
@@ -62,7 +83,8 @@ def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
     assert n1.afloat("server", "app/b1", "weight", "5").returncode == 0
 
     whole = cluster.configuration()
-    for file, cause in ((whole.replace("at_least: 2", "at_least: 3"), "would have no holder"), (whole.split("vips:")[0], "has no VIPs")):
+    for file, cause in ((whole.replace("at_least: 2", "at_least: 3"), "would have no holder"), (whole.split("vips:")[0], "has no VIPs"),
+                        (re.sub("servers: .*", "servers: {label: wbe, port: 80}", whole), "would have no holder")):
         n1.write(file)
         assert cause in refusal(n1, 2, "reload")
     n1.write(whole)

@@ -23,6 +23,18 @@ package struct Forecast: Sendable {
         switches.applied(to: listeners, pools).sides(of: $0)
       }
     }
+
+    func meets(_ requirement: Requirement) -> Bool { answer(requirement).map { $0.answer.met || $0.isCovered } == true }
+
+    var withHealthyServers: Inputs {
+      var copy: Inputs = self
+      for (index, pool) in states.enumerated() {
+        for (place, server) in pool.servers.enumerated() where server.state == .down {
+          copy.states[index].servers[place].state = .up
+        }
+      }
+      return copy
+    }
   }
 
   private let view: DrainView
@@ -73,12 +85,15 @@ package struct Forecast: Sendable {
     after.switches = after.switches.filter { $0.route != route } + [change].compactMap(\.self)
   }
 
-  /// New servers count as healthy, and a pool with another source of servers as unknown.
+  /// New servers count as healthy, and a pool with another source of servers as unknown, unless its label has none.
   package mutating func load(_ file: Configuration) {
     (after.vips, after.listeners, after.pools) = (file.vips, file.listeners, file.pools)
     after.states = file.pools.compactMap { pool in
       let (old, known) = (before.pools.first { $0.name == pool.name }, before.states.first { $0.name == pool.name })
-      guard pool.labelled == nil, pool.discovery == nil, pool.ofService == nil else {
+      let isKnown: Bool =
+        pool.labelled == nil
+        || view.registry?.fill([pool], view.plan.cluster, inUse: [:]).first?.servers.isEmpty == true
+      guard isKnown, pool.discovery == nil, pool.ofService == nil else {
         return (old?.labelled?.label, old?.discovery) == (pool.labelled?.label, pool.discovery) ? known : nil
       }
       let seen: [String: ServerStatus] = known?.byName ?? [:]
@@ -113,8 +128,12 @@ package struct Forecast: Sendable {
     var (contenders, cause): ([Contender], String?) = (now.contenders, nil)
     let earlier: [Requirement] = before.vips.first { $0.name == vip.name }?.requires ?? []
     for (index, requirement) in vip.requires.enumerated() {
+      // The holder may reach servers that this node finds down, such as those on its loopback.
+      let (before, after): (Inputs, Inputs) =
+        before.meets(requirement) || !earlier.contains(requirement) || now.holder == view.plan.node
+        ? (before, after) : (before.withHealthyServers, after.withHealthyServers)
       guard let (answer, isCovered) = after.answer(requirement), !answer.met,
-        !earlier.contains(requirement) || before.answer(requirement).map({ $0.answer.met || $0.isCovered }) == true
+        !earlier.contains(requirement) || before.meets(requirement)
       else { continue }
       let isStrict: Bool = requirement.strict && !isCovered
       if isStrict { cause = cause ?? "it strictly requires \(requirement.words) (afterwards, \(answer.cause))" }

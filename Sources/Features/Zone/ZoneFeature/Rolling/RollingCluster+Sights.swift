@@ -79,18 +79,25 @@ extension RollingCluster {
   /// Requirements on Afloat's own processes and pools count only after the drain, which may fail them itself.
   private func addVIPs(of target: RollingTarget, to sight: inout RollingSight) {
     for vip in electedVIPs {
-      guard let own: Contender = placement(of: vip)[target.name] else { continue }
-      if own.isEligible { sight.vips.append(vip.name) }
+      let placement: Placement = placement(of: vip)
+      guard let own: Contender = placement[target.name] else { continue }
+      if own.reason == nil { sight.vips.append(vip.name) }
       // The run may have removed the VIP from that node's file.
       guard target.vips?.contains(vip.name) == true, own.isGraded else { continue }
       let cause: String = "for VIP \(vip.name), it \(own.predicate(.requirements, requires: vip.requires))"
       if !own.grades.bad.isDisjoint(with: vip.outsideChecks) { sight.ailment = sight.ailment ?? cause }
       if target.phase == .undraining, !own.isEligible { sight.idleCause = sight.idleCause ?? cause }
+      let passedElsewhere: Checks = Checks(placement.contenders.map(\.grades.good)).intersection(.paths)
+      if let fault = own.grades.bad.intersection(passedElsewhere).pathFault {
+        sight.ailment = sight.ailment ?? "for VIP \(vip.name), it \(fault.predicate)"
+      }
+      if !passedElsewhere.isSubset(of: .link) { sight.settling = max(sight.settling, Self.pathDetectionTime) }
       sight.settling = max(
         sight.settling, min(vip.requires.map(\.kind.detectionTime).max() ?? .zero, Self.longestSettling))
     }
   }
 
+  private static let pathDetectionTime: TimeSpan = .seconds(7)
   private static let longestSettling: TimeSpan = .seconds(30)
 
   private func addChecks(of node: NodeName, _ progress: DrainProgress, to sight: inout RollingSight) {
