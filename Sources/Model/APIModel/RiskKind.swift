@@ -26,7 +26,8 @@ package enum RiskKind: CaseIterable, Sendable {
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
-    tunnelBroken, sharedTunnelBroken, connectionsReset, leaderLacks, successorInDoubt, clusterSplit, writesLost,
+    tunnelBroken, sharedTunnelBroken, connectionsReset, someConnectionsReset, leaderLacks, successorInDoubt,
+    clusterSplit, writesLost,
     vipUnheld
 
   private struct Row {
@@ -171,9 +172,9 @@ package enum RiskKind: CaseIterable, Sendable {
         "The same holds for a VIP with `serve: all`.",
         refuses: [.move], needsForce: [.drain])
     case .connectionsReset:
-      Row(
-        "The VIP or the service keeps no connections through a handover, or the next holder has some to the VIP.",
-        warns: [.drain, .move])
+      Row("The VIP or the service keeps no connections through a handover.", warns: [.drain, .move])
+    case .someConnectionsReset:
+      Row("The next holder has connections to the VIP, or a member lacks the tunnel.", warns: [.drain, .move])
     case .successorInDoubt:
       Row("Probes of the next holder fail, although its own firewall lets clients pass.", warns: [.drain, .move])
     case .leaderLacks:

@@ -64,6 +64,21 @@ def test_a_drill_finds_a_standby_whose_program_hangs_and_spares_its_connections(
     assert holder.holder() == holder.name
 
 
+def test_a_refused_request_proves_no_service_and_a_move_warns_of_the_targets_connections(stage):
+    cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
+    program = "import http.server as s; s.BaseHTTPRequestHandler.do_HEAD = lambda it: it.send_error(400); s.test(port=81, bind='0.0.0.0')"
+    for host in cluster.lan.nodes:
+        host.start(sys.executable, "-c", program, log="http.log")
+    wait_until(lambda: len(cluster["n1"].query("vips")[0]["eligible"]) == 2, 30, "both programs")
+    holder = wait_until(cluster.agreed, 10, "a holder")
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    with standby.host.connect(cluster.vip, 81):
+        done = holder.afloat("move", "web", standby.name)
+    assert "1 connection of programs" in " ".join((done.stdout + done.stderr).split())
+    wait_until(lambda: cluster.agreed() is standby, 20, "the move")
+    assert "no response proves service at TCP port 81" in succeeded(holder.afloat("drill", "--watch", "1s"))
+
+
 def test_a_drill_fails_if_the_holder_refuses_the_required_port(stage):
     cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
     holder = cluster.holder()

@@ -72,7 +72,7 @@ struct HandoverRisks: AgentPart, ClusterReading {
     if let cause: String = connectionLoss(of: vip) {
       risks.append(Risk(.connectionsReset, cause))
     } else if let cause: String = await OwnConnections.loss(of: vip, at: next, cluster) {
-      risks.append(Risk(.connectionsReset, cause))
+      risks.append(Risk(.someConnectionsReset, cause))
     }
     return risks
   }

@@ -208,7 +208,8 @@ struct Drill: ClusterReading, Sendable {
               Endpoint(address: $0.address, port: $0.port.number)
             }) : baseline.open
         let parts: [String?] = [
-          "its checks pass", proved.isEmpty ? nil : "and it responds at \(list(proved))",
+          "its checks pass",
+          proved.isEmpty ? nil : "and it \(service == nil ? "responds" : "accepts connections") at \(list(proved))",
           baseline.unproved.isEmpty
             ? proved.isEmpty ? "but no port could be probed" : nil
             : "but no response proves service at \(baseline.unproved.map(\.description).shortList)",

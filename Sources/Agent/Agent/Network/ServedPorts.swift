@@ -10,7 +10,7 @@ package struct ServedPorts: Sendable {
   /// A port that no requirement names needs so many clients, a second apart, so that a scan does not make it count.
   private static let clientsNeeded: Int = 3
   /// Firewalls often limit the rate of SSH, so probes would lock the members out.
-  private static let ssh: UInt16 = 22
+  static let ssh: UInt16 = 22
   static let dns: UInt16 = 53
 
   package var listening: Set<UInt16> = []

@@ -59,7 +59,8 @@ struct FirstJob: ParsableArguments {
 
   /// Programs on the members probably connect to the VIP, as on the control plane of Kubernetes or in a database cluster.
   var mayUseVIP: Bool {
-    tcp && servers == nil || followedPorts.contains(TransportPort(6443))
+    tcp && servers == nil || app == 6443 || followedPorts.contains(TransportPort(6443))
+      || !Self.binds(of: TransportPort(6443)).isEmpty
       || (followProcess + followUnit).contains { name in ["kube", "k3s", "k0s", "rke2"].contains(where: name.hasPrefix)
       }
   }

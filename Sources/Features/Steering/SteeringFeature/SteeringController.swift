@@ -123,7 +123,8 @@ actor SteeringController: AgentPart, ClusterReading {
       cutOff.map { failure(at: target, $0) ?? "the tunnel between \(target) and \($0) fails" }
       ?? (vip.servers.areSteered ? failure(at: target) : nil)
     guard let cause else {
-      return failure(at: target, holder).map { [Risk(.connectionsReset, "open connections may be reset: \($0)")] } ?? []
+      return failure(at: target, holder).map { [Risk(.someConnectionsReset, "open connections may be reset: \($0)")] }
+        ?? []
     }
     return [
       Risk(
