@@ -31,21 +31,30 @@ package enum ConnectionTable {
 
   /// The kernel lists TCP listeners first, so the cost does not grow with the connections.
   package static func listeners(isUDP: Bool) throws(SystemError) -> [Endpoint] {
-    var all: [Endpoint] = []
+    try sockets(isUDP: isUDP).map(\.local)
+  }
+
+  /// The listeners with their inodes, which tell a restarted program's sockets from its earlier ones.
+  package static func sockets(isUDP: Bool) throws(SystemError) -> [(local: Endpoint, inode: UInt64)] {
+    var all: [(local: Endpoint, inode: UInt64)] = []
     var page: [UInt8] = [UInt8](repeating: 0, count: 65_536)
     for path in isUDP ? ["/proc/net/udp", "/proc/net/udp6"] : ["/proc/net/tcp", "/proc/net/tcp6"] {
       let raw: Int32 = Glibc.open(path, O_RDONLY | O_CLOEXEC)
       if raw < 0, errno == ENOENT { continue }
       guard raw >= 0 else { throw .last("read \(path)") }
       defer { close(raw) }
-      // Each read returns whole lines, and only the first has a heading.
-      for index in 0..<maximumPageCount {
-        let count: Int = read(raw, &page, page.count)
+      // Each read returns whole lines.
+      for _ in 0..<maximumPageCount {
+        let (count, before): (Int, Int) = (read(raw, &page, page.count), all.count)
         guard count >= 0 else { throw .last("read \(path)") }
-        let table: [UInt8] = Array((index == 0 ? "" : "sl\n").utf8) + page[..<count]
-        let found: [Connection] = connections(table: table, addresses: nil, among: [isUDP ? 0x07 : 0x0a])
-        all += found.map(\.local)
-        if count == 0 || !isUDP && found.isEmpty { break }
+        for line in page[..<count].split(separator: UInt8(ascii: "\n")) {
+          let words: [ArraySlice<UInt8>] = line.split(separator: UInt8(ascii: " "), maxSplits: 10)
+          guard words.count > 9, hexadecimal(words[3]) == (isUDP ? 0x07 : 0x0a), let local = endpoint(words[1]) else {
+            continue
+          }
+          all.append((local, UInt64(String(decoding: words[9], as: UTF8.self)) ?? 0))
+        }
+        if count == 0 || !isUDP && all.count == before { break }
       }
     }
     return all

@@ -93,15 +93,17 @@ private func second(_ count: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
   @Test func `must be on the VIP's interface, and at the VIP once this node has it`() {
     var requirement = PortRequirement(.portAtVIP(TransportPort(53, isUDP: true), addresses: [vip], interface: "eth0"))
     let guests = IPAddress("203.0.113.1")!
-    func isMet(_ binds: Set<IPAddress>, holds: Bool, at time: Int64) -> Bool {
+    func isMet(_ binds: [IPAddress], holds: Bool, at time: Int64, firstInode: UInt64 = 1) -> Bool {
       let networks = ["eth0": [AddressPrefix(address: own, length: 24)!]]
-      return requirement.answer(binds: binds, own: networks, held: holds ? [vip] : [], now: second(time)).met
+      let sockets = Dictionary(uniqueKeysWithValues: zip(firstInode..., binds))
+      return requirement.answer(sockets: sockets, own: networks, held: holds ? [vip] : [], now: second(time)).met
     }
     #expect(!isMet([guests], holds: false, at: 0))
     #expect(isMet([own, guests], holds: false, at: 1))
     #expect(isMet([own], holds: true, at: 2))
     #expect(!isMet([own], holds: true, at: 12))
     #expect(!isMet([own], holds: false, at: 13))
+    #expect(isMet([own], holds: false, at: 13, firstInode: 9))
     #expect(isMet([.anyV4], holds: true, at: 14))
   }
 }

@@ -33,6 +33,21 @@ def test_a_rule_against_the_vip_shows_on_a_standby_and_moves_it_from_a_holder(st
     assert cluster.wait_for_holder(other_than=holder) is standby
 
 
+def test_a_rule_moves_the_vip_to_a_standby_whose_program_binds_single_addresses(stage):
+    cluster = stage.cluster(nodes=2, heartbeat="200ms", vip_options={"requires": "[{port: 81, at_vip: yes}]"})
+    holder = cluster.holder()
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    with holder.host.socket() as first, standby.host.socket() as second:
+        for program, address in ((first, cluster.vip), (second, standby.host.address)):
+            program.bind((address, 81))
+            program.listen(100)
+            for _ in range(4):
+                cluster.lan.client.connect(cluster.vip, 81).close()
+                time.sleep(1)
+        add_rule(holder, "tcp dport 81 drop")
+        wait_until(lambda: standby.holder() == standby.name, 30, "the move", every=0.3)
+
+
 def test_a_ban_and_a_rate_limit_cause_nothing(stage):
     cluster, holder, standby = pair(stage)
     add_rule(standby, f"ip saddr {holder.host.address} tcp dport 80 reject")

@@ -152,9 +152,12 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       guard let survey, knowsAllRules, survey.question.targets.contains(where: { $0.port.vip == vip.name }) else {
         continue
       }
-      let listens: Bool = served.allSatisfy { end in
-        servedPorts.listening.contains(end.port) || !vip.addresses.contains { $0.address == end.address }
-      }
+      // A name server may bind the VIP only as its holder, so `requires` alone judges the ports that it names.
+      let listens: Bool =
+        !vip.requiredPorts.isEmpty
+        || served.allSatisfy { end in
+          servedPorts.listening.contains(end.port) || !vip.addresses.contains { $0.address == end.address }
+        }
       portGrader.grade(
         rulesOf: vip, survey, isHeld: held.contains(vip.name), mayPass: listens, plan, networkBook,
         into: &all[vip.name, default: CheckFacts()])

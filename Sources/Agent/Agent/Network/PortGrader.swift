@@ -74,7 +74,7 @@ struct PortGrader: Sendable {
     // No file says which port matters, so a client at any port keeps the VIP here. A move ends a quorum VIP's connections.
     if plan.paths != .act || vip.servers == .leaseHolder || hasClients { facts.advisory = .ports }
     grade(vip, ports: ports, used: [], plan, book, into: &facts)
-    if !ports.isSubset(of: own.listening) { facts.good = [] }
+    if vip.requiredPorts.isEmpty, !ports.isSubset(of: own.listening) { facts.good = [] }
     return facts
   }
 

@@ -10,19 +10,22 @@ package struct PortRequirement: Sendable {
 
   private let kind: Requirement.Kind
   private var hasVIPSince: Instant?
-  /// These binds have missed the VIP. The fault outlasts the holder's term, so the VIP does not circle.
-  private var failedBinds: Set<IPAddress>?
+  /// These sockets have missed the VIP. The fault lasts until the program restarts, so the VIP does not circle.
+  private var failedSockets: [UInt64: IPAddress]?
 
   package init(_ kind: Requirement.Kind) { self.kind = kind }
 
-  /// `own` has this host's addresses by interface, and `held` also has its VIPs.
-  package mutating func answer(binds: Set<IPAddress>, own: [String: [AddressPrefix]], held: [IPAddress], now: Instant)
+  /// `sockets` are by inode. `own` has this host's addresses by interface, and `held` also has its VIPs.
+  package mutating func answer(
+    sockets: [UInt64: IPAddress], own: [String: [AddressPrefix]], held: [IPAddress], now: Instant
+  )
     -> RequirementAnswer
   {
+    let binds: Set<IPAddress> = Set(sockets.values)
     func unmet(_ cause: String) -> RequirementAnswer { RequirementAnswer(met: false, cause: cause) }
     func receives(at address: IPAddress) -> Bool { binds.contains { $0 == .anyV6 || $0.receives(at: address) } }
     let met: RequirementAnswer = RequirementAnswer(met: true, cause: "a program listens there")
-    if failedBinds != binds { failedBinds = nil }
+    if failedSockets != sockets { failedSockets = nil }
     if binds.allSatisfy(\.isLoopback) {
       return unmet(binds.isEmpty ? "no program listens there" : "it is open on loopback only")
     }
@@ -30,10 +33,10 @@ package struct PortRequirement: Sendable {
     let isMissed: Bool =
       held.contains(where: addresses.contains) && !addresses.contains(where: receives)
     hasVIPSince = isMissed ? hasVIPSince ?? now : nil
-    if now - (hasVIPSince ?? now) >= Self.graceTime { failedBinds = binds }
+    if now - (hasVIPSince ?? now) >= Self.graceTime { failedSockets = sockets }
     let near: [IPAddress] = (own[interface] ?? []).map(\.address).filter { !$0.isLoopback && !$0.isLinkLocal }
-    if failedBinds == nil, (addresses + near).contains(where: receives) { return met }
-    let place: String = failedBinds == nil ? "interface \(interface)" : "the VIP"
+    if failedSockets == nil, (addresses + near).contains(where: receives) { return met }
+    let place: String = failedSockets == nil ? "interface \(interface)" : "the VIP"
     return unmet("it is open only on \(binds.sorted().map(\.description).shortList), and not on \(place)")
   }
 }

@@ -212,10 +212,12 @@ final class RequirementLoop {
     let own: [String: [AddressPrefix]] = needsAddresses ? NetlinkConnection.ownNetworks() : [:]
     let held: [IPAddress] = needsAddresses ? NetlinkConnection.ownAddresses() : []
     for (isUDP, group) in Dictionary(grouping: ports.keys, by: { $0.port?.isUDP == true }) {
-      guard let all: [Endpoint] = try? ConnectionTable.listeners(isUDP: isUDP) else { continue }
+      guard let all = try? ConnectionTable.sockets(isUDP: isUDP) else { continue }
       for kind in group {
-        let binds: Set<IPAddress> = Set(all.filter { $0.port == kind.port?.number }.map(\.address))
-        if let result = ports[kind]?.answer(binds: binds, own: own, held: held, now: now) {
+        let sockets: [UInt64: IPAddress] = all.filter { $0.local.port == kind.port?.number }.reduce(into: [:]) {
+          $0[$1.inode] = $1.local.address
+        }
+        if let result = ports[kind]?.answer(sockets: sockets, own: own, held: held, now: now) {
           answer(kind, met: result.met, result.cause)
         }
       }
