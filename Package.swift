@@ -330,7 +330,7 @@ let targets: [[Target]] = [
       module(
         "PathsFeature",
         [
-          "APIModel", "AgentKit", "Control", "Fitness", "Kernel", "Paths", "Primitives", "Wire",
+          "APIModel", "AgentKit", "Control", "Fitness", "Kernel", "Paths", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ], optimized: .never),
     ]),

@@ -1,5 +1,6 @@
 // Fuzzes what reads ARP frames and neighbour discovery of strangers. The first byte chooses: an ARP frame follows it, or a hop
-// limit, a source address and an ICMPv6 message. The same bytes are also read as the response to a direct server's probe.
+// limit, a source address and an ICMPv6 message. The same bytes are also read as the response to a direct server's probe, and as a
+// client's TCP segment.
 
 internal import Primitives
 internal import Wire
@@ -10,6 +11,8 @@ public func fuzzNeighbours(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let bytes = UnsafeRawBufferPointer(start: data + 1, count: size - 1)
   if data[0] & 1 == 0 { arp(bytes) } else { discovery(bytes) }
   probeResponse(Array(UnsafeBufferPointer(start: data, count: size)).dropFirst())
+  let head = UnsafeRawBufferPointer(rebasing: bytes.prefix(Segment.readByteCount))
+  require(Segment(packet: bytes) == Segment(packet: head), "a segment depends on bytes that the agent does not read")
   return 0
 }
 

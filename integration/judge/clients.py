@@ -23,6 +23,7 @@ class Clients:
         self._open: set[float] = set()
         self._errors: dict[float, str] = {}
         self._last_failure = 0.0
+        self.is_paused = False
         self._lock, self._stopped = threading.Lock(), threading.Event()
         threading.Thread(target=self._run, args=(visit, rate), daemon=True).start()
 
@@ -30,6 +31,8 @@ class Clients:
         for _ in range(MOST_VISITS):
             if self._stopped.wait(1 / rate):
                 break
+            if self.is_paused:
+                continue
             with self._lock:
                 self._open.add(start := now())
             self._pool.submit(self._visit, visit, start)

@@ -10,13 +10,14 @@ from functools import partial
 
 from judge.network import FULL_SIZE, filtering, ip, is_filtered, pings
 from judge.rows import Change, Fault, Targets
-from judge.scene import SOURCES, Node, Scene, kill
+from judge.scene import NETWORKS, SOURCES, Node, Scene, kill
 from judge.traits import Trait
 from lab import routed, wait_until
 from lab.signals import pause
 
 Proof = Callable[[Scene, Node], bool]
 TO, FROM = "oifname {node}", "iifname {node}"
+WITHOUT_HANDSHAKES = Trait.DIRECT | Trait.UDP | Trait.OLDER
 ARP, ARP_REQUEST = 0x806, bytes.fromhex("0001080006040001")
 
 
@@ -31,6 +32,13 @@ def lacks_clients(_: Scene, node: Node, family: int = 4) -> bool:
 def drops_vip(scene: Scene, node: Node) -> bool:
     """No packet shows it on a standby, which has no VIP."""
     return f"{scene.vip} drop" in node.host.run("nft", "list table inet judge").stdout
+
+
+def refuses_clients(scene: Scene, node: Node) -> bool:
+    with scene.client.socket() as probe:
+        probe.settimeout(1)
+        probe.bind((SOURCES[4][0], 0))
+        return bool(probe.connect_ex((node.host.address, scene.port)))
 
 
 def power(scene: Scene, node: Node) -> Iterator[bool]:
@@ -48,14 +56,14 @@ def cable(scene: Scene, node: Node, is_second: bool = False) -> Iterator[bool]:
         scene.lan.plug_cable(node.host, one)
 
 
-def drop(matches: Sequence[str], proof: Proof, in_firewall: bool = False) -> Change:
+def drop(matches: Sequence[str], proof: Proof, in_firewall: bool = False, verdict: str = "drop") -> Change:
     """Drops packets in the switch, or in the node's firewall."""
     def change(scene: Scene, node: Node) -> Iterator[bool]:
         place = (node.host.namespace, "inet", "input") if in_firewall else (scene.lan.switch, "bridge", "forward")
         servers = "-".join(one.address for one in scene.lan.backends)
         ports = f"{{ {node.name}, {node.name}-b }}" if Trait.BOND in scene.traits else node.name
         assert pings(scene.router, node.host.address, size=FULL_SIZE), "the node was unreachable before the fault"
-        with filtering(*place, (f"{match.format(node=ports, scene=scene, servers=servers)} drop" for match in matches)):
+        with filtering(*place, (f"{match.format(node=ports, scene=scene, servers=servers)} {verdict}" for match in matches)):
             yield proof(scene, node)
     return change
 
@@ -69,6 +77,13 @@ def route(scene: Scene, node: Node, families: Sequence[int] = ()) -> Iterator[bo
     scene.default_routes(node.host, "del", families)
     yield all(lacks_clients(scene, node, family) for family in families or scene.vips)
     scene.default_routes(node.host, "add", families)
+
+
+def wrong_gateway_mac(scene: Scene, node: Node) -> Iterator[bool]:
+    """A static entry outlives the replacement of the router."""
+    ip(node.host, f"neigh replace {scene.router.address} lladdr 02:00:00:00:00:99 dev eth0")
+    yield lacks_clients(scene, node)
+    ip(node.host, f"neigh del {scene.router.address} dev eth0")
 
 
 def delete_vip(scene: Scene, node: Node) -> Iterator[bool]:
@@ -121,11 +136,16 @@ FAULTS = {
     "fw-port": Fault(drop(["tcp dport {scene.port}", "udp dport {scene.port}"],
                           lambda scene, node: is_filtered(scene.router, node.host.address, scene.port), in_firewall=True),
                      tolerated_by=Trait.DIRECT),
+    "fw-reject": Fault(drop(["tcp dport {scene.port}"], refuses_clients, in_firewall=True, verdict="reject with tcp reset"),
+                       unless=WITHOUT_HANDSHAKES),
+    "fw-lan-only": Fault(drop([f"ip saddr {NETWORKS[4]} tcp dport {{scene.port}}"], refuses_clients, in_firewall=True),
+                         targets=Targets.SERVING, unless=WITHOUT_HANDSHAKES),
     "fw-cluster": Fault(drop(["tcp dport 7076", "udp dport 7076", "ip protocol 112"],
                              lambda scene, node: is_filtered(scene.router, node.host.address, 7076), in_firewall=True)),
     "route": Fault(route, tolerated_by=Trait.DIRECT),
     "route6": Fault(partial(route, families=[6]), needs=Trait.IPV6, unless=Trait.BGP),
     "gateway": Fault(drop([TO + " iifname {scene.router.name}", FROM + " oifname {scene.router.name}"], lacks_clients), unless=Trait.BGP),
+    "gateway-mac": Fault(wrong_gateway_mac, targets=Targets.SERVING, unless=Trait.DIRECT | Trait.BGP | Trait.OLDER),
     "backends": Fault(drop([FROM + ' oifname "b*"', FROM + " ip daddr {servers}"],
                            lambda scene, node: not any(pings(node.host, one.address) for one in scene.lan.backends)), needs=Trait.BALANCER),
     "vip-deleted": Fault(delete_vip, disables=False, targets=Targets.SERVING),

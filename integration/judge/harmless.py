@@ -2,7 +2,6 @@
 
 import contextlib
 import socket
-import struct
 import time
 from collections.abc import Iterator
 from functools import partial
@@ -10,7 +9,7 @@ from random import Random
 
 from judge import firewalls, links
 from judge.faults import both_ways, drop, is_cut_off
-from judge.network import filtering, inside, ip, is_filtered, pings
+from judge.network import filtering, forge_syns, inside, ip, is_filtered, pings
 from judge.rows import Disturbance, Environment, Row, Targets
 from judge.scene import SOURCES, Node, Scene
 from judge.traits import Trait
@@ -24,7 +23,6 @@ LATE_PORT_SECONDS = 10
 SECONDS_BETWEEN_STEPS = 10
 # A round of probes and its two confirmations fall into this time.
 PROBE_SECONDS = 30
-FLOOD_COUNT = 5000
 
 
 def limit_pings(scene: Scene, match: str, expected: range) -> bool:
@@ -86,17 +84,16 @@ def restrict_peers(scene: Scene, node: Node, limit: str) -> Iterator[bool]:
 
 
 def syn_flood(scene: Scene, _: Node) -> Iterator[bool]:
-    """For 10 s, SYNs arrive from forged addresses of the clients' network."""
-    random, sent, network = Random(1), 0, socket.inet_aton(SOURCES[4][0])[:3]
-    with scene.router.socket(socket.SOCK_RAW, socket.AF_INET, socket.IPPROTO_RAW) as raw:
-        for _round in range(FLOOD_COUNT):
-            source, vip = network + bytes([random.randrange(200, 255)]), socket.inet_aton(scene.vip)
-            segment = struct.pack("!HHIIBBH", random.randrange(1024, 65536), scene.port, 1, 0, 0x50, 2, 512)
-            total = sum(struct.unpack("!14H", source + vip + struct.pack("!HH", 6, 20) + segment))
-            segment += struct.pack("!HH", -total % 0xFFFF, 0)
-            sent += bool(raw.sendto(struct.pack("!BBHHHBBH4s4s", 0x45, 0, 40, 0, 0, 64, 6, 0, source, vip) + segment, (scene.vip, 0)))
-            time.sleep(10 / FLOOD_COUNT)
-    yield sent == FLOOD_COUNT
+    """For 10 s, SYNs arrive from forged addresses beside those of the clients."""
+    yield forge_syns(scene.router, "203.0.113", scene.vip, scene.port, seconds=10) > 0
+
+
+def idle_scan(scene: Scene, _: Node) -> Iterator[bool]:
+    """The clients pause, and only a scanner's SYNs arrive."""
+    scene.clients.is_paused = True
+    sent = forge_syns(scene.router, "198.51.100", scene.vip, scene.port, seconds=12, rate=100)
+    scene.clients.is_paused = False
+    yield sent > 0
 
 
 def loses_some(scene: Scene, node: Node) -> bool:
@@ -148,7 +145,8 @@ HARMLESS: dict[str, Row] = {
     "jumbo": Environment(jumbo_frames),
     "policy-routing": Environment(policy_routing, unless=ROUTED),
     "scan": Disturbance(port_scan, targets=Targets.CLUSTER),
-    "flood": Disturbance(syn_flood, targets=Targets.CLUSTER, needs=Trait.BALANCER, unless=ROUTED),
+    "flood": Disturbance(syn_flood, targets=Targets.CLUSTER, unless=ROUTED),
+    "idle-scan": Disturbance(idle_scan, targets=Targets.CLUSTER, unless=ROUTED | Trait.UDP),
     "ban": Disturbance(partial(restrict_peers, limit=""), needs=Trait.BALANCER, unless=Trait.DIRECT | Trait.OLDER),
     "rate-limit": Disturbance(partial(restrict_peers, limit="limit rate over 1/minute burst 1 packets"), targets=Targets.HOLDER,
                               needs=Trait.BALANCER, unless=Trait.DIRECT | Trait.OLDER),

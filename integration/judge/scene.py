@@ -113,10 +113,13 @@ class Scene:
 
     # The programs
 
-    def start(self) -> None:
+    def start_servers(self) -> None:
         self.receiver: Webhook = Webhook(self.bystander)
         self.start_application()
         self.start_cluster()
+
+    def start(self) -> None:
+        self.start_servers()
         ends = [(self.sources[family][index], vip) for index in range(len(self.sources[4])) for family, vip in self.vips.items()]
         self.clients, began = Clients(self.client, ends, self.visit, self.visits_per_second), now()
         self.cleanup.callback(self.clients.stop)

@@ -105,6 +105,7 @@ class Direct(Scene):
 class DirectNameServers(Direct):
     """A direct listener spreads the queries over two name servers outside the cluster."""
 
+    traits = Direct.traits | Trait.UDP
     port, downloads = 53, 0
 
     def sections(self) -> dict[str, Any]:
@@ -155,6 +156,7 @@ class BGP(Scene):
 class NameServer(Plain):
     """A pair with dnsmasq on both nodes."""
 
+    traits = Trait.UDP
     size, port, downloads = 2, 53, 0
 
     def start_application(self) -> None:
@@ -175,7 +177,7 @@ class NameServer(Plain):
 class DirectMembers(NameServer):
     """A direct listener spreads the queries over the name servers of three members."""
 
-    traits = Trait.SERVE_ALL
+    traits = Trait.SERVE_ALL | Trait.UDP
     size, further_ports = 3, ("7079/udp",)
     start_cluster = Scene.start_cluster
 

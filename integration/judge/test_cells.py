@@ -17,7 +17,7 @@ CHOICE = [
     "service/deaf/holder", "cloud/power/holder", "peer/power/holder",
 ]
 # No other test of `make test` shows these moves.
-FURTHER = ["plain/fw-vip/holder", "service/route/holder"]
+FURTHER = ["plain/fw-vip/holder", "service/route/holder", "bgp/fw-lan-only/holder"]
 
 
 def test_the_choice_has_every_column():

@@ -8,6 +8,8 @@ class Trait(Flag):
     BALANCER = auto()
     # Packets pass the holder before its firewall and its routes.
     DIRECT = auto()
+    # The clients send only datagrams.
+    UDP = auto()
     SERVE_ALL = auto()
     QUORUM = auto()
     UNICAST = auto()

@@ -4,7 +4,8 @@ internal import Glibc
 package import Primitives
 
 extension PacketSocket {
-  private typealias Instruction = (code: UInt16, ifTrue: UInt8, ifFalse: UInt8, value: UInt32)
+  /// Of classic BPF.
+  package typealias Instruction = (code: UInt16, ifTrue: UInt8, ifFalse: UInt8, value: UInt32)
 
   /// The kernel limits a filter's size. With more senders than this, the filter admits all of them.
   private static let maximumSenderCount: Int = 300
@@ -49,7 +50,7 @@ extension PacketSocket {
     try attach(code, etherType: allEtherTypes)
   }
 
-  private borrowing func attach(_ code: [Instruction], etherType: UInt16) throws(SystemError) {
+  borrowing func attach(_ code: [Instruction], etherType: UInt16) throws(SystemError) {
     let raw = descriptor.raw
     try checkedCall("filter frames") {
       code.withUnsafeBufferPointer { code in

@@ -36,7 +36,7 @@ package struct PacketSocket: ~Copyable, Sendable {
     return count < 0 ? nil : (count, interface)
   }
 
-  private init(owning descriptor: consuming FileDescriptor) { self.descriptor = descriptor }
+  init(owning descriptor: consuming FileDescriptor) { self.descriptor = descriptor }
 
   /// Sends one frame, destination and source addresses included. Does not block.
   package borrowing func send(_ frame: UnsafeRawBufferPointer, interface index: UInt32) throws(SystemError) {

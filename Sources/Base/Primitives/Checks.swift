@@ -33,8 +33,11 @@ package struct Checks: OptionSet, Hashable, Codable, Sendable {
   package static let clock: Checks = Checks(rawValue: 1 << 23)
   /// It has just started, and does not know the majority's time yet. This only delays a failback.
   package static let clockPending: Checks = Checks(rawValue: 1 << 24)
+  /// Its clients' handshakes fail. A member without clients passes, unless it lacks one of their programs.
+  package static let clients: Checks = Checks(rawValue: 1 << 25)
 
   package static var requirements: Checks { Checks(rawValue: 0xff).union(.readiness).union(.bgp) }
+  package static var access: Checks { ports.union(.clients) }
   package static var gateways: Checks { gateway(.v4).union(gateway(.v6)) }
   package static var paths: Checks { link.union(route(.v4)).union(route(.v6)).union(gateways) }
 }

@@ -12,7 +12,7 @@ struct FaultMemory: Sendable {
   private var failedAt: Instant = Instant(nanoseconds: 0)
 
   mutating func noteLoss(by faults: Checks, now: Instant) {
-    let lasting: Checks = faults.intersection(Checks.paths.union(.ports).union(.pools))
+    let lasting: Checks = faults.intersection(Checks.paths.union(.access).union(.pools))
     guard !lasting.isEmpty else { return }
     let isRecent: Bool = now < failedAt + span * Self.growth
     if !isRecent { (checks, span) = (Checks(), Self.firstSpan) }
@@ -27,9 +27,9 @@ struct FaultMemory: Sendable {
 
   func isActive(now: Instant) -> Bool { !checks.isEmpty && now < failedAt + span }
 
-  /// The checks whose passes prove nothing. No peer can probe a standby at the VIP, and a relapse discredits the other checks too.
+  /// The checks whose passes prove nothing. Nothing reaches a standby at the VIP, and a relapse discredits the other checks too.
   func distrusted(now: Instant) -> Checks {
     guard isActive(now: now) else { return Checks() }
-    return span > Self.firstSpan ? checks : checks.intersection(.ports)
+    return span > Self.firstSpan ? checks : checks.intersection(.access)
   }
 }

@@ -10,7 +10,7 @@ package struct ServiceFitness: Sendable {
   package init() {}
 
   /// A service judges the rest by its own checks.
-  private static var checks: Checks { Checks.paths.union(.ports) }
+  private static var checks: Checks { Checks.paths.union(.access) }
 
   package static func beats(_ one: Grades, _ other: Grades, ignoring ignored: Checks = Checks()) -> Bool {
     var counted: Grades = Grades(bad: one.bad.intersection(Self.checks), good: one.good.intersection(Self.checks))

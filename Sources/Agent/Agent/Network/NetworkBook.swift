@@ -101,7 +101,12 @@ package struct NetworkBook: Sendable {
     }
     for holder in byMember.keys { shareBlame(of: holder, sights) }
     ports.note(sights, alike: alike, now: now)
+    faults.blockedPorts = byMember.mapValues { Set($0.map(\.port)) }
+    for (member, cause) in sights.compactMapValues(\.failingClients) where faults.closedPorts[member] == nil {
+      faults.closedPorts[member] = "\(member) cannot serve clients: \(cause) (run afloat doctor on that node)"
+    }
     for (member, drops) in ports.drops {
+      faults.blockedPorts[member, default: []].formUnion(drops.map(\.port.number))
       faults.closedPorts[member] = "\(member) cannot serve clients: \(drops.dropCause) (run afloat doctor on that node)"
     }
     noteUnresolved(probes, now: now)

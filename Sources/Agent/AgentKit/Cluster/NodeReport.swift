@@ -140,6 +140,8 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   package var admittedPorts: [VIPPort]?
   /// A probe of these would prove nothing, because its firewall may drop only the probe, or no program listens.
   package var unprobedPorts: [UInt16]?
+  /// The cause, if its clients' handshakes fail.
+  package var failingClients: String?
   /// See `OtherAddresses`.
   package var otherAddresses: [IPAddress]?
   /// The node has refused its file at the start, and runs on the last accepted one.

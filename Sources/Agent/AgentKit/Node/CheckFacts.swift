@@ -4,7 +4,7 @@ package import Primitives
 
 package struct CheckFacts: Equatable, Sendable {
   package enum Source: CaseIterable, Sendable {
-    case clock, paths, uplink, serving, certificates, steering, bgp, direct
+    case clock, paths, uplink, serving, certificates, steering, bgp, direct, clients
     /// These report only obstacles.
     case tlsFiles, route, cloud, flows, start
 

@@ -30,6 +30,8 @@ package struct NetworkFaults: Equatable, Sendable {
   package var links: [BrokenLink] = []
   /// By member that could not serve a VIP's clients: the reason.
   package var closedPorts: [NodeName: String] = [:]
+  /// By member: the ports that its own rules or its peers' probes call blocked.
+  package var blockedPorts: [NodeName: Set<UInt16>] = [:]
   /// By standby: the probes that fail although its own firewall lets clients pass.
   package var doubts: [NodeName: String] = [:]
   /// Members that run on their last accepted file.

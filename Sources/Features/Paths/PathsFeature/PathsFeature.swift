@@ -1,4 +1,4 @@
-// The checks of a member's link and of its way to the clients.
+// The checks of a member's link, of its way to the clients, and of its clients' handshakes.
 
 internal import APIModel
 package import AgentKit
@@ -8,11 +8,14 @@ internal import Kernel
 internal import Paths
 internal import Primitives
 internal import ServiceLifecycle
+internal import Settings
 internal import Synchronization
 
 package enum PathsFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
-    { context in context.cluster.map { [PathController($0)] } ?? [] }
+    { [cloud = start.configuration.cloud] context in
+      context.cluster.map { [PathController($0), ClientController($0, cloud: cloud)] } ?? []
+    }
   }
 }
 

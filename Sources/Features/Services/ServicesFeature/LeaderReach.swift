@@ -57,6 +57,7 @@ struct LeaderReach: Sendable {
 extension Checks {
   var serviceFault: (predicate: String, remedy: String)? {
     pathFault
-      ?? (contains(.ports) ? ("has a firewall that drops the service's port", "run afloat doctor on that node") : nil)
+      ?? (isDisjoint(with: .access)
+        ? nil : ("has a firewall that drops the service's port", "run afloat doctor on that node"))
   }
 }

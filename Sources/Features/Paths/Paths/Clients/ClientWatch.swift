@@ -1,0 +1,196 @@
+// Decides whether this member fails one group of clients: several of them go unanswered, and none succeeds for unusually long.
+
+package import Primitives
+
+package struct ClientWatch: Sendable {
+  package enum Verdict: Sendable {
+    case passes, fails
+    /// Another member has failed these clients too, so a move would not help.
+    case failsEverywhere
+  }
+
+  /// The failures since the last completed handshake.
+  private struct Silence {
+    let began: (clock: Double, at: Instant)
+    var failedAt: Instant
+    var clients: Set<IPAddress> = []
+    var retrying: Set<IPAddress> = []
+    var attempts: Int = 0
+    var retried: Int = 0
+    var isFault: Bool = false
+
+    /// The clients that repeat their SYNs, unless a flood does so by chance. Late repeats look like new attempts.
+    var realCount: Int { retrying.count >= ClientWatch.fewestClients && retried * 4 >= attempts ? retrying.count : 0 }
+  }
+
+  private static let fewestClients: Int = 3
+  /// Further clients of a silence are not told apart.
+  private static let maximumClientCount: Int = 1_024
+  private static let shortestSilence: TimeSpan = .seconds(3)
+  /// A fault begins only while clients still fail.
+  private static let freshTime: TimeSpan = .seconds(15)
+  /// Failures of clients, and of other members, are forgotten after this time.
+  private static let memory: TimeSpan = .seconds(600)
+  /// A member without a share gets no clients, so its fault ends after this time without a failure.
+  private static let retry: BackOff = BackOff(from: .seconds(90), to: .seconds(720))
+  private static let reportInterval: TimeSpan = .seconds(5)
+  /// A report leaves further networks out.
+  private static let reportedNetworkCount: Int = 64
+  /// A port counts after clients in so many rounds, so that a scan does not make it count.
+  private static let visitsOfPort: Int = 3
+
+  private let group: ClientGroup
+  /// Only these networks can accuse, so scanners cannot. A flood verifies none, so it evicts none.
+  private var networks: RecentTable<IPAddress, Void> = RecentTable(capacity: 1_024)
+  private var ports: RecentTable<UInt16, (visits: Int, isForwarded: Bool)> = RecentTable(capacity: 32)
+  private var history: ClientHistory = ClientHistory()
+  private var silence: Silence?
+  private var faultCount: Int = 0
+  private var peers: [NodeName: (isFailing: Bool, at: Instant)] = [:]
+  private var unreported: Set<IPAddress> = []
+  private var reported: (isFailing: Bool, at: Instant)?
+  private var stranger: (network: IPAddress, at: Instant)?
+
+  package init(_ group: ClientGroup) { self.group = group }
+
+  /// See `ReplySchedule`.
+  package var strangerAt: Instant? { stranger?.at }
+
+  /// A member needs a program on each of these to serve the group.
+  package var localPorts: [UInt16] { servedPorts(areForwarded: false) }
+
+  private func servedPorts(areForwarded: Bool) -> [UInt16] {
+    ports.entries.filter { $0.value.value == (Self.visitsOfPort, areForwarded) }.keys.sorted()
+  }
+
+  /// Nil while no member has served the group.
+  package func verdict(now: Instant) -> Verdict? {
+    guard silence?.isFault == true else { return networks.entries.isEmpty ? nil : .passes }
+    return failsElsewhere(now: now) ? .failsEverywhere : .fails
+  }
+
+  /// With this member, most of those that have had clients would fail. So at most half of them give up their shares.
+  private func failsElsewhere(now: Instant) -> Bool {
+    peers.values.count(where: \.isFailing)
+      >= max(1, peers.values.count { !$0.isFailing && now - $0.at < Self.freshTime })
+  }
+
+  // MARK: This member's clients
+
+  /// - Parameters:
+  ///   - observed: the round's seconds, times the part of the flows that it has seen.
+  ///   - listens: whether a program of this host listens on a port.
+  package mutating func round(_ handshakes: [Handshake], observed: Double, listens: (UInt16) -> Bool, now: Instant) {
+    history.clock += observed
+    for handshake in handshakes where handshake.hasFailed { noteFailure(handshake, listens: listens, now: now) }
+    noteCompleted(handshakes.filter { !$0.hasFailed }, listens: listens, now: now)
+    guard let present: Silence = silence else { return }
+    if now - present.failedAt >= (present.isFault ? Self.retry.delay(afterFailures: faultCount - 1) : Self.memory) {
+      silence = nil
+    } else if !present.isFault, isFault(present, now: now) {
+      silence?.isFault = true
+      faultCount += 1
+      history.interrupt()
+    }
+  }
+
+  /// This member gets no clients of the group now, or their failures had another cause.
+  package mutating func pause() {
+    silence = nil
+    history.interrupt()
+  }
+
+  private func isFault(_ silence: Silence, now: Instant) -> Bool {
+    guard silence.clients.count >= Self.fewestClients, now - silence.began.at >= Self.shortestSilence,
+      now - silence.failedAt < Self.freshTime
+    else { return false }
+    return failsElsewhere(now: now) && silence.realCount > 0
+      || history.clock - silence.began.clock
+        >= history.silenceNeeded(by: silence.clients, realCount: silence.realCount)
+  }
+
+  private mutating func noteFailure(_ handshake: Handshake, listens: (UInt16) -> Bool, now: Instant) {
+    let client: IPAddress = group.identity(of: handshake.client)
+    // A stopped program is a matter for `requires`. Behind NAT, it shows by refusing at once, so that no client retries.
+    // But a VIP that these clients have brought here must not lose them unnoticed.
+    guard networks[ClientGroup.network(of: client)] != nil, !history.renewBan(of: client, now: now),
+      let port = ports[handshake.target.port], port.visits == Self.visitsOfPort,
+      port.isForwarded && handshake.outcome == .retried || listens(handshake.target.port) || failsElsewhere(now: now)
+    else { return }
+    var present: Silence = silence.take() ?? Silence(began: (history.clock, now), failedAt: now)
+    if present.clients.count < Self.maximumClientCount { present.clients.insert(client) }
+    (present.failedAt, present.attempts) = (now, present.attempts + 1)
+    if handshake.outcome == .retried { present.retried += 1 }
+    if handshake.outcome == .retried, present.clients.contains(client) { present.retrying.insert(client) }
+    silence = present
+    // An outage must not end because its clients are forgotten.
+    guard present.isFault else { return }
+    networks.store((), for: ClientGroup.network(of: client), now: now)
+    ports.store(port, for: handshake.target.port, now: now)
+  }
+
+  private mutating func noteCompleted(_ handshakes: [Handshake], listens: (UInt16) -> Bool, now: Instant) {
+    guard !handshakes.isEmpty else { return }
+    if let silence { history.noteRefused(silence.clients, retrying: silence.retrying, now: now) }
+    history.noteServed(handshakes.map { group.identity(of: $0.client) }, now: now)
+    (silence, faultCount, peers) = (nil, 0, peers.filter { !$0.value.isFailing })
+    var visited: Set<UInt16> = []
+    for handshake in handshakes {
+      let network: IPAddress = ClientGroup.network(of: handshake.client)
+      guard handshake.outcome == .verified || networks[network] != nil else {
+        stranger = (network, now)
+        continue
+      }
+      networks.store((), for: network, now: now)
+      visited.insert(handshake.target.port)
+      if unreported.count < Self.reportedNetworkCount { unreported.insert(network) }
+      if stranger?.network == network { stranger = nil }
+    }
+    for port in visited {
+      let visits: Int = group.port == nil ? (ports[port]?.visits ?? 0) + 1 : Self.visitsOfPort
+      ports.store(
+        (min(visits, Self.visitsOfPort), ports[port]?.isForwarded != false && !listens(port)), for: port, now: now)
+    }
+  }
+
+  package mutating func expire(now: Instant) {
+    networks.expire(now: now)
+    ports.expire(now: now)
+    history.expire(now: now)
+    peers = peers.filter { silence?.isFault == true || now - $0.value.at < Self.memory }
+  }
+
+  // MARK: Other members
+
+  /// Nil unless a report is due.
+  package mutating func report(now: Instant) -> ClientReport? {
+    let isFailing: Bool = silence?.isFault == true
+    guard isFailing || !unreported.isEmpty else { return nil }
+    if let reported, reported.isFailing == isFailing, now - reported.at < Self.reportInterval { return nil }
+    reported = (isFailing, now)
+    return report(of: exchange(&unreported, with: []).sorted(), isFailing: isFailing)
+  }
+
+  /// For a member that has just started. Nil while no member has served the group.
+  package var introduction: ClientReport? {
+    let newest: [IPAddress] = networks.keysByAge.suffix(Self.reportedNetworkCount)
+    return newest.isEmpty ? nil : report(of: newest, isFailing: nil)
+  }
+
+  private func report(of networks: [IPAddress], isFailing: Bool?) -> ClientReport {
+    ClientReport(
+      group: group, isFailing: isFailing, networks: networks, ports: localPorts,
+      forwardedPorts: servedPorts(areForwarded: true), gap: .microseconds(Int64(history.usualGap * 1e6)))
+  }
+
+  package mutating func hear(_ report: ClientReport, from peer: NodeName, now: Instant) {
+    for network in report.networks { networks.store((), for: network, now: now) }
+    for port in report.ports { ports.store((Self.visitsOfPort, false), for: port, now: now) }
+    for port in report.forwardedPorts { ports.store((Self.visitsOfPort, true), for: port, now: now) }
+    history.inheritedGap = min(max(0, Double(report.gap.nanoseconds) / 1e9), ClientHistory.longestGap)
+    guard let isFailing: Bool = report.isFailing else { return }
+    // A member that still fails repeats its report.
+    if !isFailing { peers = peers.filter { now - $0.value.at < Self.freshTime } }
+    peers[peer] = (isFailing, now)
+  }
+}

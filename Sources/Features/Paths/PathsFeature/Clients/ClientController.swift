@@ -1,0 +1,88 @@
+// The agent's part for the check `clients`. A round blocks, so the grader has a queue of its own.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Dispatch
+internal import Fitness
+internal import Kernel
+internal import Paths
+internal import Primitives
+internal import ServiceLifecycle
+internal import Settings
+internal import Synchronization
+
+final class ClientController: AgentPart, ClusterReading {
+  private enum Message: Codable { case clientReport(ClientReport) }
+
+  private struct State {
+    var cloud: CloudConfiguration?
+    var hasNewPlan: Bool = false
+    var facts: [String: CheckFacts] = [:]
+    var cause: String?
+    var error: String?
+  }
+
+  let cluster: Cluster
+  private let queue: DispatchQueue = DispatchQueue(label: "clients")
+  private let grader: Mutex<ClientGrader>
+  private let state: Mutex<State>
+
+  init(_ cluster: Cluster, cloud: CloudConfiguration?) {
+    self.cluster = cluster
+    grader = Mutex(ClientGrader(ClientTargets(cluster.plan, cloud: cloud)))
+    state = Mutex(State(cloud: cloud))
+  }
+
+  func run(_ agent: any RunningAgent) async throws {
+    let timer: any DispatchSourceTimer = DispatchSource.makeTimerSource(queue: queue)
+    timer.schedule(deadline: .now(), repeating: .milliseconds(Int(ClientGrader.interval.milliseconds)))
+    timer.setEventHandler { [self] in grader.withLock { playRound(&$0) } }
+    timer.activate()
+    defer { timer.cancel() }
+    try await gracefulShutdown()
+  }
+
+  private func playRound(_ grader: inout ClientGrader) {
+    if state.withLock({ exchange(&$0.hasNewPlan, with: false) }) {
+      grader.follow(ClientTargets(plan, cloud: state.withLock { $0.cloud }))
+    }
+    let (shared, now): (Cluster.State, Instant) = (cluster.state, Clock.monotonic)
+    var failure: String?
+    do {
+      let others: Set<IPAddress> = Set(shared.otherAddresses.values.joined())
+      for report in try grader.round(shared.plan.node, controls.view, otherAddresses: others, now: now) {
+        peers.send(Message.clientReport(report), to: nil)
+      }
+    } catch { failure = "this node cannot watch its clients' handshakes: \(error)" }
+    let (facts, cause): ([String: CheckFacts], String?) = grader.facts(
+      shared.plan, blocked: shared.networkFaults.blockedPorts[shared.plan.node] ?? [], now: now
+    ) { placement(of: $0).contenders.contains { $0.isEligible && !$0.isGraded } }
+    state.withLock { state in
+      (state.cause, state.error) = (cause, failure)
+      if exchange(&state.facts, with: facts) != facts { controls.setFacts(facts, from: .clients) }
+    }
+  }
+
+  func prepare(_ reload: inout Reload) -> PreparedReload? {
+    PreparedReload(commit: { [self, cloud = reload.configuration.cloud] in
+      state.withLock { ($0.cloud, $0.hasNewPlan) = (cloud, true) }
+    })
+  }
+
+  func follow(_ plan: SupervisorPlan) { state.withLock { $0.hasNewPlan = true } }
+
+  func receive(_ event: PeerEvent) {
+    if case .connected = event.kind {
+      queue.async { [self, peer = event.peer] in
+        for report in grader.withLock({ $0.introductions }) { peers.send(Message.clientReport(report), to: peer) }
+      }
+    }
+    guard case .clientReport(let report)? = event.message(Message.self) else { return }
+    queue.async { [self, peer = event.peer] in grader.withLock { $0.hear(report, from: peer, now: Clock.monotonic) } }
+  }
+
+  func step(_ step: inout ClusterStep) { step.report.network?.failingClients = state.withLock { $0.cause } }
+
+  func contribute(to sources: inout APISources) { sources.warn(.agentWarning, .agent, state.withLock { $0.error }) }
+}

@@ -1,0 +1,161 @@
+// Plays the rounds of the check `clients`, and turns the verdicts into facts.
+
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Paths
+internal import Primitives
+
+struct ClientGrader: Sendable {
+  static let interval: TimeSpan = .milliseconds(500)
+  /// Further groups are not judged.
+  private static let maximumGroupCount: Int = 256
+  private static let expiryInterval: TimeSpan = .seconds(60)
+
+  private var targets: ClientTargets
+  private var reader: HandshakeReader = HandshakeReader()
+  private var host: HostView = HostView()
+  private var watches: [ClientGroup: ClientWatch] = [:]
+  private var served: Set<IPAddress> = []
+  /// The VIPs at which another check could explain the clients' failures.
+  private var explained: Set<String> = []
+  private var expiryAt: Instant = Instant(nanoseconds: 0)
+
+  init(_ targets: ClientTargets) { self.targets = targets }
+
+  var introductions: [ClientReport] { watches.values.compactMap(\.introduction) }
+
+  mutating func follow(_ next: ClientTargets) {
+    (targets, watches) = (next, watches.filter { next[$0.key] != nil })
+  }
+
+  mutating func hear(_ report: ClientReport, from peer: NodeName, now: Instant) {
+    if targets[report.group] != nil { add(report.group) }
+    watches[report.group]?.hear(report, from: peer, now: now)
+  }
+
+  private mutating func add(_ group: ClientGroup) {
+    if watches[group] == nil, watches.count < Self.maximumGroupCount { watches[group] = ClientWatch(group) }
+  }
+
+  /// Returns the reports for the other members.
+  mutating func round(_ node: NodeName, _ view: NodeView, otherAddresses: Set<IPAddress>, now: Instant)
+    throws(SystemError) -> [ClientReport]
+  {
+    let present: [ClientTargets.Target] = servedTargets(node, view)
+    let addresses: Set<IPAddress> = Set(present.map(\.address))
+    // A handshake may have ended on another member.
+    if exchange(&served, with: addresses) != addresses { reader = HandshakeReader() }
+    let (handshakes, coverage): ([Handshake], Double) = reader.read(now: now)
+    let byGroup: [ClientGroup: [Handshake]] = sort(
+      handshakes.filter { !otherAddresses.contains($0.client) }, to: present, now: now)
+    let grades: [String: Grades] = ownGrades(node, view)
+    // Once another check's fault has ended, a member without a share need not wait for its retry.
+    let faulty: Set<String> = Set(grades.filter { !$0.value.faults.isSubset(of: [.clients, .steering]) }.keys)
+    let repaired: Set<String> = exchange(&explained, with: faulty).subtracting(faulty)
+    let observed: Double = coverage * Double(Self.interval.nanoseconds) / 1e9
+    for group in Array(watches.keys) {
+      if now >= expiryAt { watches[group]?.expire(now: now) }
+      guard let target: ClientTargets.Target = present.first(where: { $0.address == group.address }),
+        !repaired.contains(group.vip)
+      else {
+        watches[group]?.pause()
+        continue
+      }
+      let own: [Handshake] = byGroup[group] ?? []
+      let isUrgent: Bool = own.allSatisfy(\.hasFailed)
+      var host: HostView = host
+      watches[group]?.round(
+        own, observed: grades[group.vip]?.isBeaten == true ? 0 : observed,
+        listens: { host.listens(on: $0, at: target.destination, isUrgent: isUrgent, now: now) }, now: now)
+      self.host = host
+    }
+    if now >= expiryAt { expiryAt = now + Self.expiryInterval }
+    do {
+      try reader.watch(present.map(\.destination), strangerAt: watches.values.compactMap(\.strangerAt).max(), now: now)
+    } catch {
+      reader = HandshakeReader()
+      throw error
+    }
+    return Array(watches.keys).compactMap { watches[$0]?.report(now: now) }
+  }
+
+  /// A draining member refuses new clients on purpose.
+  private func servedTargets(_ node: NodeName, _ view: NodeView) -> [ClientTargets.Target] {
+    guard let elector: ElectorStatus = view.elector,
+      !elector.members.contains(where: { $0.name == node && $0.draining })
+    else { return [] }
+    let held: Set<String> = Set(elector.vips.filter { $0.role == .holder }.map(\.name))
+    return Array(
+      targets.all.filter { held.contains($0.vip.name) || $0.vip.outlastsHolding }.prefix(
+        SegmentFilter.maximumAddressCount))
+  }
+
+  private mutating func sort(_ handshakes: [Handshake], to present: [ClientTargets.Target], now: Instant)
+    -> [ClientGroup: [Handshake]]
+  {
+    let byDestination: [IPAddress: [ClientTargets.Target]] =
+      handshakes.isEmpty ? [:] : Dictionary(grouping: present, by: \.destination)
+    var all: [ClientGroup: [Handshake]] = [:]
+    for handshake in handshakes where !targets.ownAddresses.contains(handshake.client) {
+      for target in byDestination[handshake.target.address] ?? [] {
+        // A container's success proves nothing. But its bridge may have taken the network of real clients, who then fail.
+        let isRouted: Bool? = host.isRouted(handshake.client, to: target.vip, now: now)
+        guard isRouted != nil || handshake.hasFailed,
+          let group: ClientGroup = target.group(port: handshake.target.port, isRouted: isRouted ?? true)
+        else { continue }
+        if !handshake.hasFailed { add(group) }
+        all[group, default: []].append(handshake)
+      }
+    }
+    return all
+  }
+
+  /// By VIP with clients.
+  private func ownGrades(_ node: NodeName, _ view: NodeView) -> [String: Grades] {
+    let watched: Set<String> = Set(watches.keys.map(\.vip))
+    return (view.elector?.vips ?? []).filter { watched.contains($0.name) }.reduce(into: [:]) { all, vip in
+      all[vip.name] = view.elector?.grades(for: vip).first { $0.member == node }?.grades
+    }
+  }
+
+  /// Returns the facts by VIP, and the cause if any clients fail. Another witness calls the `blocked` ports closed.
+  /// A standby without grades would pass this check unexamined, and end the alarm.
+  mutating func facts(
+    _ plan: ClusterPlan, blocked: Set<UInt16>, now: Instant, hasOlderStandby: (VIPConfiguration) -> Bool
+  ) -> (
+    all: [String: CheckFacts], cause: String?
+  ) {
+    var (all, causes): ([String: CheckFacts], [String]) = ([:], [])
+    for (name, own) in Dictionary(grouping: watches.filter { $0.value.verdict(now: now) != nil }, by: \.key.vip) {
+      guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }) else { continue }
+      let failing = own.filter { $0.value.verdict(now: now) != .passes }
+      let isService: Bool = plan.services.contains { $0.vip == name }
+      guard let cause: String = failing.map(\.key.failure).min() else {
+        if isService || own.allSatisfy({ $0.key.port != nil || hasPrograms(of: $0.value, for: $0.key, now: now) }) {
+          all[name] = CheckFacts(.clients, fault: nil)
+        }
+        continue
+      }
+      // SYNs can be forged, so a move that ends connections needs a second witness.
+      let mayMove: Bool =
+        plan.paths == .act && !hasOlderStandby(vip)
+        && failing.contains { _, watch in
+          watch.verdict(now: now) == .fails
+            && (!isService && vip.handover != .resets || !blocked.isDisjoint(with: watch.localPorts))
+        }
+      causes.append(
+        cause
+          + (failing.contains { $0.value.verdict(now: now) == .fails } ? "" : ", and have failed on another member too")
+      )
+      if mayMove { all[name] = CheckFacts(.clients, fault: cause) }
+    }
+    return (all, causes.min())
+  }
+
+  private mutating func hasPrograms(of watch: ClientWatch, for group: ClientGroup, now: Instant) -> Bool {
+    watch.localPorts.allSatisfy {
+      host.listens(on: $0, at: targets[group]?.destination ?? group.address, isUrgent: false, now: now)
+    }
+  }
+}
