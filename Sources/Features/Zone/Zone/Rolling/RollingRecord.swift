@@ -30,6 +30,8 @@ package struct RollingTarget: Codable, Equatable, Sendable {
   package internal(set) var boot: String?
   /// It could hold these VIPs before its drain, and must be able to again.
   package internal(set) var vips: [String]?
+  /// These checks of its paths failed before its drain too.
+  package internal(set) var pathFaults: Checks?
   /// The cause of a skip or a failure.
   package internal(set) var cause: String?
   /// The agent that ran the command has ended before it.

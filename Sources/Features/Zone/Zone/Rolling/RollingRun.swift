@@ -172,6 +172,9 @@ package struct RollingRun: Sendable {
     case .ours: enter(.draining, index, now)
     case .foreign(let author): skip(index, drainedBy: author, now)
     case .absent:
+      if record.targets[index].vips == nil, !sight.pathFaults.isEmpty {
+        record.targets[index].pathFaults = sight.pathFaults
+      }
       record.targets[index].vips = Set((record.targets[index].vips ?? []) + sight.vips).sorted()
       // Our other targets may fill `max_draining`, and they have time limits of their own.
       if underWay.contains(where: { $0.phase != .admitting }) { watches[index].since = now }

@@ -14,6 +14,8 @@ package struct RollingSight: Sendable {
   package var blocker: String?
   /// The VIPs for which it is eligible.
   package var vips: [String] = []
+  /// The checks of its paths that fail.
+  package var pathFaults: Checks = []
   package var isPastDeadline: Bool = false
   /// The UDP flows that the members have moved off it.
   package var movedFlows: Int = 0

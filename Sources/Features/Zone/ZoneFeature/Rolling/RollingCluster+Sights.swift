@@ -81,14 +81,15 @@ extension RollingCluster {
     for vip in electedVIPs {
       let placement: Placement = placement(of: vip)
       guard let own: Contender = placement[target.name] else { continue }
-      if own.reason == nil { sight.vips.append(vip.name) }
+      if own.isEligible { sight.vips.append(vip.name) }
+      sight.pathFaults.formUnion(own.grades.bad.intersection(.paths))
       // The run may have removed the VIP from that node's file.
       guard target.vips?.contains(vip.name) == true, own.isGraded else { continue }
       let cause: String = "for VIP \(vip.name), it \(own.predicate(.requirements, requires: vip.requires))"
       if !own.grades.bad.isDisjoint(with: vip.outsideChecks) { sight.ailment = sight.ailment ?? cause }
       if target.phase == .undraining, !own.isEligible { sight.idleCause = sight.idleCause ?? cause }
       let passedElsewhere: Checks = Checks(placement.contenders.map(\.grades.good)).intersection(.paths)
-      if let fault = own.grades.bad.intersection(passedElsewhere).pathFault {
+      if let fault = own.grades.bad.intersection(passedElsewhere).subtracting(target.pathFaults ?? []).pathFault {
         sight.ailment = sight.ailment ?? "for VIP \(vip.name), it \(fault.predicate)"
       }
       if !passedElsewhere.isSubset(of: .link) { sight.settling = max(sight.settling, Self.pathDetectionTime) }
