@@ -45,7 +45,7 @@ struct HolderSurvey: Codable, Sendable {
     if !namesPorts {
       ports = listening.intersection(((try? ConnectionTable.open(addresses: addresses)) ?? []).map(\.local.port))
       ports.formUnion(forwarded.keys.map(\.port).filter { $0 != 0 })
-      if ports.isEmpty { ports = listening.filter { $0 < firstEphemeralPort } }
+      if ports.isSubset(of: [ServedPorts.ssh]) { ports = listening.filter { $0 < firstEphemeralPort } }
       ports.remove(ServedPorts.ssh)
     }
     return HolderSurvey(ports: Set(ports.sorted().prefix(DrillProbe.maximumCount)), hasForwarded: !forwarded.isEmpty)
