@@ -2,6 +2,7 @@
 # mypy: disable-error-code="untyped-decorator"
 
 import json
+import re
 import time
 from collections import Counter
 from pathlib import Path
@@ -126,6 +127,10 @@ def test_a_starting_agent_finds_a_dead_host_and_an_unconfirmed_vip(steered: Make
 
 def test_probes_rarely_listen_to_ip_packets(steered: Make) -> None:
     lab = start(steered)
+    # A holder watches the handshakes of a proxied listener all the time.
+    for agent in lab.agents:
+        agent.write(re.sub(r'(?<=listeners: {)"app": {.*?}, ', "", lab.configuration()))
+        lab.afloat("reload", "--force", on=agent)
     sockets = Path(f"/proc/{processes(lab.holder())[0]}/net/packet")
     for ignores in (0, 1):
         lab.lan["b2"].run("sysctl", f"net.ipv4.icmp_echo_ignore_all={ignores}", f"net.ipv6.icmp.echo_ignore_all={ignores}")

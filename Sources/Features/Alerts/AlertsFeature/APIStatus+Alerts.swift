@@ -40,12 +40,14 @@ extension APIStatus {
     return facts.sorted { $0.key < $1.key }.map(\.value) + (isStarting ? [.unknown(.degraded)] : degradedFacts)
   }
 
-  /// A firewall rule for the VIP's address shows only on the holder, so nobody sees whether it is still there after the move.
+  /// A fault of these checks may show only on the holder, so nobody sees whether it is still there after the move.
   private func mayHideFault(_ condition: Condition) -> Bool {
     condition.code == .faultRemembered
       && vips.contains { vip in
-        let passing: [String] = (vip.checks ?? []).filter { $0.good.contains("ports") }.map(\.node)
-        return !passing.isEmpty && !passing.contains(where: condition.concerns)
+        ["ports", "clients"].contains { check in
+          let passing: [String] = (vip.checks ?? []).filter { $0.good.contains(check) }.map(\.node)
+          return !passing.isEmpty && !passing.contains(where: condition.concerns)
+        }
       }
   }
 

@@ -162,6 +162,16 @@ struct ClientWatchTests {
     }
   }
 
+  @Test func `a successor knows the denied hosts beside a pool of lasting connections`() {
+    var (first, second) = (Site(), Site(seed: 2))
+    first.expect(fails: false, within: 20) {
+      $0.connect(.served, from: 0..<2)
+      $0.connect(.dropped, count: 2, from: 200..<204)
+    }
+    second.hear(&first)
+    second.expect(fails: false, within: 900) { $0.connect(.dropped, from: 200..<204) }
+  }
+
   @Test func `one success in an outage silences no witness`() {
     var site = Site()
     site.serve(from: 0..<5)

@@ -37,8 +37,9 @@ package struct ClientReport: Codable, Equatable, Sendable {
   package let group: ClientGroup
   /// Nil if the sender only passes on its knowledge.
   let isFailing: Bool?
-  /// These have been served since the last report.
-  let networks: [IPAddress]
+  /// These have been served lately, and their networks are known.
+  let clients: [IPAddress]
+  let banned: [IPAddress]
   let ports: [UInt16]
   /// No program of the sender listens on these, so NAT forwards them.
   let forwardedPorts: [UInt16]

@@ -20,7 +20,7 @@ struct ClientHistory: Sendable {
   private static let fewestGaps: Int = 3
   private static let fewestOtherClients: Int = 10
   private static let recentGapCount: Int = 20
-  static let longestGap: Double = 3_600
+  private static let longestGap: Double = 3_600
   /// The gaps of one such period expire together.
   private static let period: TimeSpan = .seconds(300)
   /// One handshake may get through an outage, so a single refusal is no ban.
@@ -32,7 +32,7 @@ struct ClientHistory: Sendable {
   /// The observed seconds so far.
   var clock: Double = 0
   /// Another member's usual gap. It counts until this member has its own.
-  var inheritedGap: Double?
+  private var inheritedGap: Double?
   /// With the clock at their last handshake.
   private var served: RecentTable<IPAddress, Double> = RecentTable(capacity: 256)
   /// So often each has failed in a row, while others succeeded.
@@ -42,6 +42,10 @@ struct ClientHistory: Sendable {
   private var recentGaps: [Double] = []
 
   var usualGap: Double { max(gaps.value, leastGap) }
+
+  /// Both lists end with the newest.
+  var servedClients: [IPAddress] { served.keysByAge }
+  var bannedClients: [IPAddress] { refusals.keysByAge.filter { refusals[$0] ?? 0 >= Self.refusalsOfBan } }
 
   private var gaps: GapMean {
     gapsByPeriod.entries.values.reduce(GapMean()) {
@@ -70,10 +74,7 @@ struct ClientHistory: Sendable {
   }
 
   mutating func noteServed(_ clients: [IPAddress], now: Instant) {
-    for client in clients {
-      served.store(clock, for: client, now: now)
-      refusals.remove(client)
-    }
+    remember(clients, now: now)
     guard let before: Double = exchange(&lastServed, with: clock), clock > before else { return }
     let (gap, period): (Double, Int64) = (
       min(clock - before, Self.longestGap), now.nanoseconds / Self.period.nanoseconds
@@ -82,6 +83,24 @@ struct ClientHistory: Sendable {
     mean.add(gap)
     gapsByPeriod.store(mean, for: period, now: now)
     recentGaps = recentGaps.suffix(Self.recentGapCount - 1) + [gap]
+  }
+
+  /// A member that serves a share goes by its own clients.
+  mutating func inherit(_ report: ClientReport, now: Instant) {
+    inheritedGap = min(max(0, Double(report.gap.nanoseconds) / 1e9), Self.longestGap)
+    guard lastServed == nil else { return }
+    remember(report.clients, now: now)
+    for client in report.banned {
+      served.remove(client)
+      refusals.store(Self.refusalsOfBan, for: client, now: now)
+    }
+  }
+
+  private mutating func remember(_ clients: [IPAddress], now: Instant) {
+    for client in clients {
+      served.store(clock, for: client, now: now)
+      refusals.remove(client)
+    }
   }
 
   /// The time until the next handshake is no usual gap.

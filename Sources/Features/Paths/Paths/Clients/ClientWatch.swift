@@ -34,8 +34,8 @@ package struct ClientWatch: Sendable {
   /// A member without a share gets no clients, so its fault ends after this time without a failure.
   private static let retry: BackOff = BackOff(from: .seconds(90), to: .seconds(720))
   private static let reportInterval: TimeSpan = .seconds(5)
-  /// A report leaves further networks out.
-  private static let reportedNetworkCount: Int = 64
+  /// A report leaves further clients out.
+  private static let reportedCount: Int = 64
   /// A port counts after clients in so many rounds, so that a scan does not make it count.
   private static let visitsOfPort: Int = 3
 
@@ -143,7 +143,7 @@ package struct ClientWatch: Sendable {
       }
       networks.store((), for: network, now: now)
       visited.insert(handshake.target.port)
-      if unreported.count < Self.reportedNetworkCount { unreported.insert(network) }
+      if unreported.count < Self.reportedCount { unreported.insert(group.identity(of: handshake.client)) }
       if stranger?.network == network { stranger = nil }
     }
     for port in visited {
@@ -173,21 +173,23 @@ package struct ClientWatch: Sendable {
 
   /// For a member that has just started. Nil while no member has served the group.
   package var introduction: ClientReport? {
-    let newest: [IPAddress] = networks.keysByAge.suffix(Self.reportedNetworkCount)
+    let newest: [IPAddress] = history.servedClients.filter { networks[ClientGroup.network(of: $0)] != nil }.suffix(
+      Self.reportedCount)
     return newest.isEmpty ? nil : report(of: newest, isFailing: nil)
   }
 
-  private func report(of networks: [IPAddress], isFailing: Bool?) -> ClientReport {
+  private func report(of clients: [IPAddress], isFailing: Bool?) -> ClientReport {
     ClientReport(
-      group: group, isFailing: isFailing, networks: networks, ports: localPorts,
+      group: group, isFailing: isFailing, clients: clients, banned: history.bannedClients.suffix(Self.reportedCount),
+      ports: localPorts,
       forwardedPorts: servedPorts(areForwarded: true), gap: .microseconds(Int64(history.usualGap * 1e6)))
   }
 
   package mutating func hear(_ report: ClientReport, from peer: NodeName, now: Instant) {
-    for network in report.networks { networks.store((), for: network, now: now) }
+    for client in report.clients { networks.store((), for: ClientGroup.network(of: client), now: now) }
     for port in report.ports { ports.store((Self.visitsOfPort, false), for: port, now: now) }
     for port in report.forwardedPorts { ports.store((Self.visitsOfPort, true), for: port, now: now) }
-    history.inheritedGap = min(max(0, Double(report.gap.nanoseconds) / 1e9), ClientHistory.longestGap)
+    history.inherit(report, now: now)
     guard let isFailing: Bool = report.isFailing else { return }
     // A member that still fails repeats its report.
     if !isFailing { peers = peers.filter { now - $0.value.at < Self.freshTime } }

@@ -13,7 +13,9 @@ internal import Settings
 internal import Synchronization
 
 final class ClientController: AgentPart, ClusterReading {
-  private enum Message: Codable { case clientReport(ClientReport) }
+  enum Message: Codable {
+    case clientReport(ClientReport)
+  }
 
   private struct State {
     var cloud: CloudConfiguration?
@@ -56,12 +58,21 @@ final class ClientController: AgentPart, ClusterReading {
       }
     } catch { failure = "this node cannot watch its clients' handshakes: \(error)" }
     let (facts, cause): ([String: CheckFacts], String?) = grader.facts(
-      shared.plan, blocked: shared.networkFaults.blockedPorts[shared.plan.node] ?? [], now: now
+      shared.plan, blocked: blockedPorts, now: now
     ) { placement(of: $0).contenders.contains { $0.isEligible && !$0.isGraded } }
     state.withLock { state in
       (state.cause, state.error) = (cause, failure)
       if exchange(&state.facts, with: facts) != facts { controls.setFacts(facts, from: .clients) }
     }
+  }
+
+  /// By this node's rules, by its peers' probes, and by their probes of the services that it leads.
+  private var blockedPorts: Set<UInt16> {
+    let node: NodeName = plan.node
+    let probes: [ServiceView.LeaderPorts] = freshReports.values.flatMap { $0.services ?? [] }.compactMap(\.leaderPorts)
+      .filter { $0.leader == node }
+    return Set(probes.flatMap(\.closed)).subtracting(probes.flatMap(\.responding)).union(
+      cluster.state.networkFaults.blockedPorts[node] ?? [])
   }
 
   func prepare(_ reload: inout Reload) -> PreparedReload? {

@@ -122,7 +122,8 @@ struct ClientGrader: Sendable {
   /// Returns the facts by VIP, and the cause if any clients fail. Another witness calls the `blocked` ports closed.
   /// A standby without grades would pass this check unexamined, and end the alarm.
   mutating func facts(
-    _ plan: ClusterPlan, blocked: Set<UInt16>, now: Instant, hasOlderStandby: (VIPConfiguration) -> Bool
+    _ plan: ClusterPlan, blocked: @autoclosure () -> Set<UInt16>, now: Instant,
+    hasOlderStandby: (VIPConfiguration) -> Bool
   ) -> (
     all: [String: CheckFacts], cause: String?
   ) {
@@ -142,7 +143,7 @@ struct ClientGrader: Sendable {
         plan.paths == .act && !hasOlderStandby(vip)
         && failing.contains { _, watch in
           watch.verdict(now: now) == .fails
-            && (!isService && vip.handover != .resets || !blocked.isDisjoint(with: watch.localPorts))
+            && (!isService && vip.handover != .resets || !blocked().isDisjoint(with: watch.localPorts))
         }
       causes.append(
         cause
