@@ -77,7 +77,9 @@ extension NetworkMonitor {
 
   func pollListeningPorts() async {
     let began: Instant = Clock.monotonic
-    guard began >= nextPortsPoll, !watchers.isEmpty || !servedByAnyMember.isEmpty else { return }
+    // A port whose program has been retired must not look blocked until the next poll.
+    let isDue: Bool = began >= nextPortsPoll || !networkBook.suspectedPorts(of: plan.node).isEmpty
+    guard isDue, !watchers.isEmpty || !servedByAnyMember.isEmpty else { return }
     let addresses: Set<IPAddress> = Set(plainVIPs.flatMap(\.addresses).map(\.address))
     if let ports: Set<UInt16> = await perform(on: probing, { try? ConnectionTable.listeningPorts(at: addresses) }) {
       servedPorts.listening = ports
