@@ -26,7 +26,22 @@ import Testing
 
   @Test func `is everything that the leader lacks after commits without replicas`() {
     var coverage = coverage("5.n1@0")
-    coverage.hadLoneCommits = true
+    coverage.loneCommitsEnd = .max
     #expect(coverage.gaps == [100..<900])
+  }
+
+  @Test func `ends with the promotion that follows such commits`() {
+    var coverage = coverage("5.n1@0")
+    coverage.loneCommitsEnd = 300
+    #expect(coverage.gaps == [100..<300])
+    coverage.loneCommitsEnd = 80
+    #expect(coverage.gaps.isEmpty)
+  }
+
+  @Test func `has no end again after further such commits`() {
+    var state = StoredState()
+    state.loneCommitsEnd = 300
+    state.hadLoneCommits = true
+    #expect(state.loneCommitsEnd == nil)
   }
 }

@@ -52,6 +52,8 @@ struct RoleHooks {
     cluster.forgetBeingAhead()
     try cluster.stateFile.update { $0.leadersSlots = [] }
     try mark(connection, term)
+    let end: UInt64? = cluster.state.hadLoneCommits ? try? ServerState(connection).end : nil
+    try? cluster.stateFile.update { $0.loneCommitsEnd = $0.loneCommitsEnd ?? end }
     if !cluster.terms.isPaused { try? cluster.starts.keepStandby() }
   }
 

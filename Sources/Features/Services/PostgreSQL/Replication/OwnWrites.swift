@@ -16,10 +16,9 @@ struct OwnWrites {
       try WALSample(before: position, in: cluster.wal)?.matches(remote)
     }
     let shared = min(history.end(sharedWith: leader.history) ?? 0, history.applied)
-    // Restored data leaves the leader's history earlier than its marks say.
-    let isConfirmed = try isShared(before: shared) == true
     let oldest = records.oldestPosition(before: history.applied)
-    let isWhole = isConfirmed && oldest <= shared
+    // Restored data leaves the leader's history earlier than its marks say.
+    let isWhole = try isShared(before: shared) == true && oldest <= shared
     let coverage = try coverage(from: isWhole ? shared : oldest, oldest: oldest, isWhole: isWhole)
     for gap in coverage.gaps.reversed() {
       // The removed WAL before such a gap may have had writes.
@@ -45,7 +44,7 @@ struct OwnWrites {
     let size = cluster.wal.segmentSize
     let first = max(oldest, (start - min(start, WALDirectory.pageSize)) / size * size)
     (coverage.stops, coverage.heartbeats) = try records.stopsAndHeartbeats(in: first..<max(first, history.applied))
-    coverage.hadLoneCommits = cluster.state.hadLoneCommits
+    if cluster.state.hadLoneCommits { coverage.loneCommitsEnd = cluster.state.loneCommitsEnd ?? .max }
     // A long run by hand has recycled the WAL of its own start.
     if !isWhole, coverage.signsOfTerms.allSatisfy({ $0 < start }) { coverage.stops.append(start) }
     return coverage

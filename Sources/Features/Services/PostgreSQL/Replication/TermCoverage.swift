@@ -14,22 +14,19 @@ struct TermCoverage {
   var stops: [UInt64] = []
   /// Messages of a leader's checks: at least the first one, and the first after each stop.
   var heartbeats: [UInt64] = []
-  /// See `StoredState`.
-  var hadLoneCommits = false
+  /// Before this position, the primary may have acknowledged writes without its replicas.
+  var loneCommitsEnd: UInt64 = 0
 
   /// In ascending order of their ends.
   var gaps: [Range<UInt64>] {
     guard start < history.applied else { return [] }
-    let examined = start..<history.applied
-    if hadLoneCommits { return [examined] }
     let unmarked = history.stretches.indices.filter { !isRecorded(history.stretches[$0]) }.map {
       history.stretches[$0].start..<max(history.stretches[$0].start, history.end(of: $0))
     }
     let bounds = stops + signsOfTerms
-    let restarted = stops.map { stop in
-      stop..<(bounds.filter { $0 > stop }.min() ?? .max)
-    }
-    return (unmarked + restarted).map { $0.clamped(to: examined) }.filter { !$0.isEmpty }
+    let restarted = stops.map { stop in stop..<(bounds.filter { $0 > stop }.min() ?? .max) }
+    let all: [Range<UInt64>] = unmarked + restarted + [0..<loneCommitsEnd]
+    return all.map { $0.clamped(to: start..<history.applied) }.filter { !$0.isEmpty }
       .sorted { $0.upperBound < $1.upperBound }
   }
 

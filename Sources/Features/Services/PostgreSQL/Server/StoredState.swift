@@ -19,7 +19,9 @@ package struct StoredState: Codable, Equatable {
   /// `pg_rewind` reads back to the last checkpoint before the fork, and a deposed leader's next checkpoint would remove that WAL.
   package var keepsWALForRewind: Bool = false
   /// The primary may have acknowledged writes without its replicas, and no other node is known to have caught up since.
-  package var hadLoneCommits: Bool = false
+  package var hadLoneCommits: Bool = false { didSet { loneCommitsEnd = nil } }
+  /// A new term has covered the WAL from this position on.
+  package var loneCommitsEnd: UInt64?
   /// Until then, a list of synchronous replicas in postgresql.auto.conf is the operator's.
   package var ownsSynchronousList: Bool = false
   /// This leader has lost writes of `aheadTerm` that the replica here has. The leader may soon remove the WAL that shows it.
