@@ -9,9 +9,8 @@ import statistics
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from judge.network import forge_syns
-from judge.reports import count_events
 from lab import Backend, Cluster, Lan, usage
+from support.floods import forge_syns
 
 LOADS = {"request": [], "new connection": ["-H", "Connection: close"]}
 SECONDS, FLOOD_SECONDS = 2, 20
@@ -44,11 +43,11 @@ def flood(cluster: Cluster) -> str:
         return f"{usage.measure([holder], 0.1)[holder.name]['agent'].anonymous:.1f} MiB, worst stall {stall} ms"
 
     holder = cluster.holder()
-    before, losses = state(), count_events(holder, "vip_lost")
+    before = state()
     with ThreadPoolExecutor(1) as thread:
         sent = thread.submit(forge_syns, cluster.lan.client, "203.0.113", cluster.vip, 80, FLOOD_SECONDS, 0)
         cpu = usage.measure([holder], FLOOD_SECONDS)[holder.name]["agent"].cpu
-    return (f"{sent.result() // FLOOD_SECONDS} SYNs/s, agent {cpu:.1f} %, {count_events(holder, 'vip_lost') - losses} moves; "
+    return (f"{sent.result() // FLOOD_SECONDS} SYNs/s, agent {cpu:.1f} %, the VIP {'stays' if cluster.holders() == [holder] else 'MOVES'}; "
             f"before {before}; after {state()}")
 
 

@@ -9,12 +9,13 @@ from random import Random
 
 from judge import firewalls, links
 from judge.faults import both_ways, drop, is_cut_off
-from judge.network import filtering, forge_syns, inside, ip, is_filtered, pings
+from judge.network import filtering, inside, ip, is_filtered, pings
 from judge.rows import Disturbance, Environment, Row, Targets
 from judge.scene import SOURCES, Node, Scene
 from judge.traits import Trait
 from lab import wait_until
 from lab.clocks import DAY, HOUR, has_clock, set_clock
+from support.floods import forge_syns
 
 ROUTED = Trait.BGP | Trait.CLOUD
 SCANNED_PORTS = [*range(1, 1025), *range(7070, 7090)]

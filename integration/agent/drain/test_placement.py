@@ -84,7 +84,7 @@ def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
 
     whole = cluster.configuration()
     for file, cause in ((whole.replace("at_least: 2", "at_least: 3"), "would have no holder"), (whole.split("vips:")[0], "has no VIPs"),
-                        (re.sub("servers: .*", "servers: {label: wbe, port: 80}", whole), "would have no holder")):
+                        (re.sub("servers: .*", "servers: {members: {label: wbe}, port: 80}", whole), "would have no holder")):
         n1.write(file)
         assert cause in refusal(n1, 2, "reload")
     n1.write(whole)

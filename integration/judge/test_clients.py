@@ -6,11 +6,12 @@ import time
 import pytest
 
 from judge import reports, web
-from judge.network import filtering, forge_syns, ip
+from judge.network import filtering, ip
 from judge.scene import NETWORKS, Scene
 from judge.setups import DualStack, Quorum
 from judge.traits import Trait
 from lab import wait_until
+from support.floods import forge_syns
 
 
 class Published(Scene):

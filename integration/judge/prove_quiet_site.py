@@ -9,9 +9,10 @@ from random import Random
 
 from judge import web
 from judge.harmless import port_scan
-from judge.network import filtering, forge_syns, inside
+from judge.network import filtering, inside
 from judge.scene import SOURCES, Scene
 from lab import wait_until
+from support.floods import forge_syns
 
 VISITORS, BOTS = SOURCES[4][:30], SOURCES[4][30:]
 
