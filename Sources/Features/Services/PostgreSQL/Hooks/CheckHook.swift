@@ -144,6 +144,7 @@ struct CheckHook {
     (report.start, report.holdsUserData) = (state.start, holdsUserData)
     if state.isLeader, !cluster.session.isInHurry, let reason = try cluster.roles.settingAgainstCopies(connection) {
       (report.commitsAlone, report.reason) = (true, reason)
+      try? cluster.stateFile.update { $0.loneCommitsEnd = nil }
     } else if report.committed != nil, !report.flushed.isEmpty {
       try? cluster.stateFile.update { $0.hadLoneCommits = false }
     }

@@ -25,9 +25,8 @@ struct TermCoverage {
     }
     let bounds = stops + signsOfTerms
     let restarted = stops.map { stop in stop..<(bounds.filter { $0 > stop }.min() ?? .max) }
-    let all: [Range<UInt64>] = unmarked + restarted + [0..<loneCommitsEnd]
-    return all.map { $0.clamped(to: start..<history.applied) }.filter { !$0.isEmpty }
-      .sorted { $0.upperBound < $1.upperBound }
+    return [unmarked, restarted, [0..<loneCommitsEnd]].joined().map { $0.clamped(to: start..<history.applied) }
+      .filter { !$0.isEmpty }.sorted { $0.upperBound < $1.upperBound }
   }
 
   /// The positions at which a term is known to have been in force.
