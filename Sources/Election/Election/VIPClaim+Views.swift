@@ -63,7 +63,7 @@ extension VIPClaim {
     _ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable, _ now: Instant,
     with addresses: UInt32 = 0
   ) -> MemberIndex? {
-    best(vip, members, candidacies) { member in
+    bestRelief(vip, members, candidacies) { member in
       candidacies[vip, member].mayBeNamed && members.isHeardBothWays(member, now: now)
         && candidacies[vip, member].hasAddresses(addresses)
     }
@@ -74,10 +74,22 @@ extension VIPClaim {
     _ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable, _ now: Instant,
     with addresses: UInt32
   ) -> MemberIndex? {
-    best(vip, members, candidacies) { member in
+    bestRelief(vip, members, candidacies) { member in
       let told: Candidacy = candidacies[vip, member]
       return told.knownGrades.mayRelieve(candidacies[vip, members.selfIndex].knownGrades) && !told.isOutdated
         && told.hasAddresses(addresses) && members.isHeardBothWays(member, now: now)
+    }
+  }
+
+  /// All members that the holder beats rank last alike. One that another of them beats would only pass the VIP on.
+  private static func bestRelief(
+    _ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable,
+    where isWilling: (MemberIndex) -> Bool
+  ) -> MemberIndex? {
+    best(vip, members, candidacies) { member in
+      guard isWilling(member) else { return false }
+      guard let own: Grades = candidacies[vip, member].grades, own.isBeaten else { return true }
+      return best(vip, members, candidacies) { isWilling($0) && candidacies[vip, $0].knownGrades.beats(own) } == nil
     }
   }
 

@@ -86,7 +86,10 @@ package struct Placement: Sendable {
     }
     let order: [Contender] = eligible + able.filter { !$0.isEligible && !isPair }
     (self.holder, contenders, successors) = (holder, ranked, keepsMajority ? order.map(\.name) : [])
-    relief = able.first { $0.handoverObstacle == nil && ($0.isEligible || $0.grades.mayRelieve(own)) }?.name
+    let willing: [Contender] = able.filter {
+      $0.handoverObstacle == nil && ($0.isEligible || $0.grades.mayRelieve(own))
+    }
+    relief = willing.first { one in !one.grades.isBeaten || !willing.contains { $0.grades.beats(one.grades) } }?.name
   }
 
   package subscript(name: NodeName) -> Contender? { contenders.first { $0.name == name } }

@@ -8,4 +8,9 @@ import Testing
     let seed = try #require((UInt64(1)...200).first { FitnessSimulation.run(seed: $0, fault: fault).violation != nil })
     #expect(FitnessSimulation.run(seed: seed).violation == nil)
   }
+
+  /// In 107 and 506 the holder beats all standbys, and in 3368 a remembered fault expires during the failover.
+  @Test(arguments: [107, 506, 3_368] as [UInt64]) func `foretells the successor`(seed: UInt64) {
+    #expect(FitnessSimulation.run(seed: seed).violation == nil)
+  }
 }

@@ -120,10 +120,18 @@ package struct FitnessSimulation: ~Copyable {
     let (placement, isDrain, before): (Placement, Bool, Int) = (
       cluster.placement(at: pick()), random.chance(1, in: 3), cluster.gainCount
     )
-    let named: NodeName? = isDrain ? placement.relief : placement.successors.first
+    var named: NodeName? = isDrain ? placement.relief : placement.successors.first
     cluster.note("n\(holder + 1) \(isDrain ? "is drained" : "fails"), with the faults \(agents.map(\.faults.rawValue))")
     if isDrain { cluster.command(holder, .draining(true)) } else { (cluster.deaf, cluster.mute) = ([holder], [holder]) }
-    pass(seconds: 6)
+    // A remembered fault can expire while the standbys still wait for heartbeats. They then publish another successor.
+    let witness: Int = (holder + 1) % cluster.count
+    func remembering(_ placement: Placement) -> Int { placement.contenders.count { $0.grades.remembersFault } }
+    pass(seconds: 6) { cluster in
+      guard !isDrain, case let later:Placement = cluster.placement(at: witness), later.holder == placement.holder,
+        remembering(later) < remembering(placement)
+      else { return }
+      named = later.successors.first
+    }
     let taker: String? = cluster.takers.dropFirst(before).first.map { "n\($0 + 1)" }
     expect(taker == named?.text, "FORETOLD: \(taker ?? "nobody") took over, and not \(named?.text ?? "nobody")")
   }
@@ -149,9 +157,10 @@ package struct FitnessSimulation: ~Copyable {
 
   private mutating func expect(_ holds: Bool, _ message: String) { if !holds, violation == nil { violation = message } }
 
-  private mutating func pass(seconds: Int) {
+  private mutating func pass(seconds: Int, watching watch: (borrowing FitnessCluster) -> Void = { _ in }) {
     for tick in 0..<seconds * FitnessAgent.ticksPerRound where violation == nil {
       cluster.advance()
+      watch(cluster)
       for host in agents.indices where agents[host].phase == tick % FitnessAgent.ticksPerRound && !agents[host].isHung {
         let (passing, isDeaf): (Checks, Bool) = (
           cluster.responders.contains(host) ? holdersFaults : [], cluster.deaf.contains(host)
