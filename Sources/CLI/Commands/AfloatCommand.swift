@@ -149,7 +149,7 @@ struct ConnectionOptions: ParsableArguments {
   }
 
   /// For what is printed on standard output.
-  var views: Views { Views(style: .ofOutput, now: .now, width: Terminal.width) }
+  var views: Views { Views(style: .ofOutput, now: .now) }
 
   /// Prints an endpoint's answer: as it came with --json, else as `render` words it.
   func show<Value>(_ endpoint: APIEndpoint<NoBody, Value>, _ render: (Views, Value) -> String) throws {
@@ -169,7 +169,7 @@ extension Style {
   static var ofOutput: Style {
     Style(
       isColoured: Terminal.outputIsTerminal && Terminal.environment("NO_COLOR") == nil
-        && Terminal.environment("TERM") != "dumb")
+        && Terminal.environment("TERM") != "dumb", width: Terminal.width)
   }
 }
 

@@ -7,8 +7,10 @@ internal import Control
 package struct Style: Sendable {
   package enum Tone: Sendable { case good, warning, bad, quiet, strong }
   package var isColoured: Bool
+  /// Characters in a line of the terminal; nil where lines may be of any length.
+  package var width: Int?
 
-  package init(isColoured: Bool) { self.isColoured = isColoured }
+  package init(isColoured: Bool, width: Int? = nil) { (self.isColoured, self.width) = (isColoured, width) }
 
   func paint(_ text: String, _ tone: Tone?) -> String {
     guard isColoured, let tone, !text.isEmpty else { return text }
@@ -49,7 +51,7 @@ struct Table {
     rows.append(cells)
   }
 
-  private var widths: [Int] {
+  var widths: [Int] {
     columns.indices.map { index in max(columns[index].title.count, rows.map { $0[index].text.count }.max() ?? 0) }
   }
 
@@ -73,18 +75,23 @@ struct Table {
   private static let shortestName = 8
 
   func text(_ style: Style) -> String {
-    let titles = columns.map { Cell($0.title, .quiet) }
-    let widths = widths
-    return ([titles] + rows).map { row -> String in
-      var line = ""
-      for (index, cell) in row.enumerated() {
-        let padding = String(repeating: " ", count: widths[index] - cell.text.count)
-        let painted = style.paint(cell.text, cell.tone)
-        if columns[index].alignment == .right { line += padding + painted } else { line += painted }
-        if index < row.count - 1 { line += (columns[index].alignment == .left ? padding : "") + "  " }
-      }
-      while line.last == " " { line.removeLast() }
-      return line + "\n"
+    blocks(within: style.width).map { text(of: $0, style) }.joined(separator: "\n")
+  }
+
+  private func text(of block: [Column], _ style: Style) -> String {
+    ([columns.map { Cell($0.title, .quiet) }] + rows).map { row -> String in
+      let wrapped: [[Substring]] = block.map { row[$0.index].lines(within: $0.width) }
+      return (0..<(wrapped.map(\.count).max() ?? 0)).map { number -> String in
+        var line: String = ""
+        for (column, lines) in zip(block, wrapped) {
+          let part: String = String(number < lines.count ? lines[number] : "")
+          let padding: String = String(repeating: " ", count: column.width - part.count)
+          let painted: String = style.paint(part, row[column.index].tone)
+          line += (columns[column.index].alignment == .right ? padding + painted : painted + padding) + "  "
+        }
+        while line.last == " " { line.removeLast() }
+        return line + "\n"
+      }.joined()
     }.joined()
   }
 }

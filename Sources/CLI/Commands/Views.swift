@@ -7,13 +7,11 @@ package struct Views {
   package let style: Style
   /// For relative times.
   package let now: APITime
-  /// Characters in a line of the terminal; nil where lines may be of any length.
-  package let width: Int?
+  var width: Int? { style.width }
 
-  package init(style: Style, now: APITime, width: Int? = nil) {
+  package init(style: Style, now: APITime) {
     self.style = style
     self.now = now
-    self.width = width
   }
 
   /// The first line is the verdict.

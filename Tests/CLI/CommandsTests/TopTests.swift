@@ -118,7 +118,7 @@ import Testing
     var wide = top
     wide.listeners[0].name = "a-listener-with-a-name-that-takes-a-lot-of-room-by-itself"
     for figures in [top, wide] {
-      let views = Views(style: Style(isColoured: false), now: APITime(unixNanoseconds: 0), width: 80)
+      let views = Views(style: Style(isColoured: false, width: 80), now: APITime(unixNanoseconds: 0))
       let lines = views.top(figures).split(separator: "\n")
       #expect(lines.allSatisfy { $0.count <= 80 })
       #expect(

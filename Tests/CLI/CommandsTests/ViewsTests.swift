@@ -227,6 +227,24 @@ import Testing
     #expect(Self.plain.members([]) == "no members: this is a standalone balancer\n")
   }
 
+  @Test(arguments: [20, 40, 80, 100]) func `tables fit a terminal, and lose no character there`(width: Int) {
+    var members = Self.members
+    (members[0].name, members[0].address) = (
+      String(repeating: "n", count: 63), "2001:db8:1111:2222:3333:4444:5555:6666"
+    )
+    var pools = Self.pools
+    pools[0].servers[0].lastCheck =
+      "the server at 192.0.2.21 has refused the connection, " + String(repeating: "x", count: 90)
+    for show: (Views) -> String in [{ $0.members(Self.members) }, { $0.members(members) }, { $0.pools(pools) }] {
+      let (narrow, piped) = (
+        show(Views(style: Style(isColoured: false, width: width), now: Self.now)), show(Self.plain)
+      )
+      #expect(narrow.split(separator: "\n").allSatisfy { $0.count <= width })
+      #expect(
+        Set(piped).subtracting(" \n").allSatisfy { one in narrow.count { $0 == one } >= piped.count { $0 == one } })
+    }
+  }
+
   @Test("colour marks states and leaves the columns aligned") func colour() {
     let coloured = Views(style: Style(isColoured: true), now: Self.now).pools(Self.pools)
     #expect(coloured.contains("\u{1b}[32mup\u{1b}[0m"))
