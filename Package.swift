@@ -254,7 +254,7 @@ let targets: [[Target]] = [
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
       tests("ZoneFeatureTests", ["APIModel", "AgentKit", "Control", "Intents", "Primitives", "Zone", "ZoneFeature"]),
-      tests("ZoneTests", ["Primitives", "Zone"]),
+      tests("ZoneTests", ["Intents", "Primitives", "Zone"]),
     ]),
   layer(
     "Features/Sites",

@@ -94,17 +94,17 @@ struct DrainCommand: ParsableCommand {
   }
 
   private func queueTime() throws -> TimeSpan {
-    guard let span = Quantities.duration(queueTimeout), span <= .seconds(86_400) else {
-      throw ValidationError("--queue-timeout \(queueTimeout) is invalid: use a duration of up to 24h, such as 30m")
-    }
+    let span: TimeSpan = try Quantities.waitingTime(queueTimeout, of: "--queue-timeout")
     return queue ? span : .zero
   }
 
   func validate() throws { _ = (try request(), try queueTime()) }
 
-  /// A refusal that has an override goes by the present state, which may change.
-  private func ask(_ request: APIDrainRequest) throws -> AgentClient.Answer<APIDrainAnswer> {
-    let deadline = Clock.monotonic + (try queueTime())
+  /// Repeats a refused request for up to `span`. A refusal that has an override goes by the present state, which may change.
+  static func ask(_ request: APIDrainRequest, _ connection: ConnectionOptions, within span: TimeSpan) throws
+    -> AgentClient.Answer<APIDrainAnswer>
+  {
+    let deadline = Clock.monotonic + span
     var told = ""
     while true {
       do { return try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request) } catch let fault
@@ -118,7 +118,7 @@ struct DrainCommand: ParsableCommand {
         guard case .refused(let status, let error) = fault, status == 503 || error.override != nil,
           Clock.monotonic < deadline
         else {
-          throw CommandFailure(fault.description, exitStatus: Self.exitStatus(of: fault))
+          throw CommandFailure(fault.description, exitStatus: exitStatus(of: fault))
         }
         if exchange(&told, with: error.error) != error.error {
           Terminal.write("waiting: \(Words.printable(told))\n", toError: true)
@@ -130,7 +130,7 @@ struct DrainCommand: ParsableCommand {
   }
 
   func run() throws {
-    let response = try ask(try request())
+    let response = try Self.ask(try request(), connection, within: try queueTime())
     let answer: APIDrainAnswer = try response.value()
     if check || detach || !answer.recorded {
       if connection.json { return Terminal.write(connection.line(response.bytes)) }

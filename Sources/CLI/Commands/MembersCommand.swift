@@ -60,14 +60,13 @@ struct MembersCommand: ParsableCommand {
     ])
     guard filtered.path == Endpoints.zone.path else { return try connection.show(filtered) { $0.zone($1) } }
     let (client, views) = (connection.client(), connection.views)
-    if connection.json {
-      return Terminal.write(
-        connection.line(try all ? client.ask(Endpoints.zone).bytes : client.ask(Endpoints.members).bytes))
-    }
-    let members = try client.get(Endpoints.members)
+    if connection.json, all { return Terminal.write(connection.line(try client.ask(Endpoints.zone).bytes)) }
+    let response: AgentClient.Answer<[APIMember]> = try client.ask(Endpoints.members)
+    let members: [APIMember] = try response.value()
     if members.isEmpty, let membership = try ifKnown(Endpoints.membership) {
-      return Terminal.write(views.membership(membership))
+      return Terminal.write(connection.json ? try JSONLine.text(membership.members) : views.membership(membership))
     }
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
     Terminal.write(views.members(members))
     guard !members.isEmpty, let page = try ifKnown(Endpoints.zone.query(["limit": all ? nil : "0"])) else {
       return

@@ -96,6 +96,8 @@ package struct APIDrainRequest: Codable, Equatable, Sendable, OperatorOrder {
   package var untilReboot: Bool?
   /// As `untilReboot`, and then the checks have to pass.
   package var untilHealthy: Bool?
+  /// The server is about to leave its zone. If it vanishes first, this drain does not keep its record.
+  package var leaving: Bool?
   /// Override a refusal.
   package var force: Bool?
   /// The user at the terminal, for the record. The agent puts the user of the connection first.
@@ -116,7 +118,7 @@ package struct APIDrainRequest: Codable, Equatable, Sendable, OperatorOrder {
   }
 
   enum CodingKeys: String, CodingKey {
-    case node, reason, check, force, by
+    case node, reason, check, leaving, force, by
     case deadlineMilliseconds = "deadline_ms"
     case onDeadline = "on_deadline"
     case untilReboot = "until_reboot"

@@ -9,6 +9,9 @@ package struct APIZoneSummary: Codable, Equatable, Sendable {
   package var draining = 0
   package var drained = 0
   package var silent = 0
+  /// Unlike `silent`, it includes servers with a drain. Nil from an earlier release.
+  package var unreachable: Int?
+  package var gone: Int?
   /// Servers that have no key from the cluster's first key yet.
   package var oldKey = 0
   /// Servers by label.
@@ -21,7 +24,7 @@ package struct APIZoneSummary: Codable, Equatable, Sendable {
   package var total: Int { alive + starting + draining + drained + silent }
 
   enum CodingKeys: String, CodingKey {
-    case alive, starting, draining, drained, silent, labels
+    case alive, starting, draining, drained, silent, unreachable, gone, labels
     case oldKey = "old_key"
     case someSilent = "some_silent"
   }
@@ -45,6 +48,12 @@ package struct APIZoneServer: Codable, Equatable, Sendable {
   package var oldKey = false
   /// Its state in each pool that has it.
   package var pools: [String: APIServer.State] = [:]
+  /// The pools in which it is down, also during a drain. This and the next two are nil from an earlier release.
+  package var down: [String]?
+  /// It has been both unreachable and down, so it gets no clients until its agent returns.
+  package var lost: Bool?
+  /// It has been undrained, unreachable and down for so long that no limit counts it.
+  package var gone: Bool?
 
   package init(name: String, labels: [String], state: State, joined: APITime) {
     self.name = name
@@ -54,7 +63,7 @@ package struct APIZoneServer: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case name, address, labels, state, heard, joined, version, pools
+    case name, address, labels, state, heard, joined, version, pools, down, lost, gone
     case lastHeardMilliseconds = "last_heard_ms"
     case oldKey = "old_key"
   }
@@ -85,6 +94,8 @@ package struct APIMembership: Codable, Equatable, Sendable {
     package var address: String
     /// Null while that member hears this server; else the cause.
     @OrNull package var fault: String?
+    /// Nil until a member has told it.
+    package var role: String?
 
     package init(name: String, address: String, fault: String?) {
       self.name = name
@@ -105,6 +116,18 @@ package struct APIMembership: Codable, Equatable, Sendable {
     self.name = name
     self.labels = labels
     self.core = core
+  }
+}
+
+extension APIMembership {
+  /// The members as this server knows them. One that it cannot reach counts as dead.
+  package var members: [APIMember] {
+    core.map { member in
+      let host: Substring = member.address[..<(member.address.lastIndex(of: ":") ?? member.address.endIndex)]
+      return APIMember(
+        name: member.name, address: String(host.filter { !"[]".contains($0) }), role: member.role ?? "unknown",
+        state: member.fault == nil ? .alive : .dead, fault: member.fault)
+    }
   }
 }
 

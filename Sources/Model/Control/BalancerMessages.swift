@@ -129,7 +129,7 @@ package struct ServerOrder: Codable, Equatable, Sendable {
   package var administration: ServerAdministration
   /// 0 to 1,000; nil: what the configuration says.
   package var weight: Int?
-  /// True: the server has no checks, and its agent has fallen silent.
+  /// True: its agent is unreachable, so it gets no clients whatever its checks say.
   package var isSilent: Bool?
 
   package init(pool: String, server: String, administration: ServerAdministration, weight: Int? = nil) {
@@ -205,6 +205,8 @@ package struct ServerStatus: Equatable, Sendable {
   /// The time of its last check, if that passed and its checks call it up, also during a drain. Without checks it is the status's time.
   package var passedAt: Instant?
   package var exclusion: ServerExclusion?
+  /// Its checks call it down. `state` hides that during a drain, and has further causes.
+  package var failsChecks: Bool = false
 
   package init(
     name: String, endpoint: Endpoint, state: ServerState, weight: Int, connections: Int, requests: UInt64,

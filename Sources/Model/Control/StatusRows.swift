@@ -10,7 +10,7 @@ extension ServerStatus {
       .unsigned(endpoint.address.low), .unsigned(UInt64(endpoint.port)), .text(state.rawValue), .integer(Int64(weight)),
       .integer(Int64(connections)), .unsigned(requests), .unsigned(failures), .text(lastCheck),
       .double(requestsPerSecond), passedAt.map { .integer($0.nanoseconds) } ?? .null,
-      exclusion.map { .text($0.rawValue) } ?? .null,
+      exclusion.map { .text($0.rawValue) } ?? .null, .bool(failsChecks),
     ])
   }
 
@@ -40,6 +40,7 @@ extension ServerStatus {
       requestsPerSecond: requestsPerSecond)
     if fields.count > 12, case .integer(let passed) = fields[12] { passedAt = Instant(nanoseconds: passed) }
     if fields.count > 13, case .text(let cause) = fields[13] { exclusion = ServerExclusion(rawValue: cause) }
+    if fields.count > 14, case .bool(let fails) = fields[14] { failsChecks = fails }
   }
 }
 

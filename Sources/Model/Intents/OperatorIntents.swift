@@ -22,6 +22,8 @@ package struct DrainIntent: Codable, Equatable, Sendable {
   package var untilReboot: Bool
   /// The restart only clears `untilReboot`, and a member ends the drain once the node's checks pass.
   package var untilHealthy: Bool?
+  /// The server is about to leave its zone, so nobody waits for its return.
+  package var isLeaving: Bool?
 
   package var endsByItself: Bool { untilReboot || untilHealthy == true }
 

@@ -129,12 +129,12 @@ export function maintenanceView(page, { drains, rolling }) {
     longTable(page, "drains", ["Node", "State", "Reason", "Actions"], drains.map((drain) => drainRow(page, drain))));
 }
 
-function serverRow({ name, state, heard, address, labels, version }) {
+function serverRow({ name, state, heard, down, gone, address, labels, version }) {
   // The state of a server with a drain says nothing about its reports.
   const isMissing = !heard && ["draining", "drained"].includes(state);
   const cells = [
     h("th", { scope: "row" }, name),
-    [stateMark(state), isMissing && note("unreachable")],
+    [stateMark(state), isMissing && note("unreachable"), gone ? note("gone") : down?.length > 0 && note(`down in ${shortList(down)}`)],
     address ?? NOTHING, shortList(labels) || NOTHING, version || NOTHING,
   ];
   return { key: name, tone: toneOf(state), cells };

@@ -165,6 +165,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     if let existing, !takesOver, !existing.endsByItself, request.endsAfterReboot { return existing }
     if request.reason ?? intent.reason != intent.reason { (intent.untilReboot, intent.untilHealthy) = (false, nil) }
     if existing == nil || takesOver, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
+    if request.reason != nil || request.leaving == true {
+      intent.isLeaving = request.leaving == true && view.isServer(node) ? true : nil
+    }
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {
       let longest: Int64 = 366 * 24 * 3_600_000

@@ -145,7 +145,8 @@ actor DrainTracker: AgentPart, ClusterReading {
       var named: Set<ServerName> = []
       var coming = Self.orders(state.comingPools, intents, drains, view.registry, forced: inputs.forced)
       // The present pools may still need their silent servers.
-      for index in coming.indices { coming[index].isSilent = nil }
+      let present: Set<String> = Set(pools.map(\.name))
+      for index in coming.indices where present.contains(coming[index].pool) { coming[index].isSilent = nil }
       let orders = Self.orders(pools, intents, drains, view.registry, forced: inputs.forced) + coming
       let single = orders.filter { named.insert(ServerName(pool: $0.pool, server: $0.server)).inserted }
       controls.setOrders(DrainOrders.orders(besides: single, excluding: inputs.excluded))

@@ -47,7 +47,8 @@ struct JoinCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "Keep trying for this long while the cluster is unreachable or busy, up to 24h.", valueName: "duration"))
+      "Keep trying for this long while the cluster is unreachable or busy, or cluster.forget_after has not freed the name; up to 24h.",
+      valueName: "duration"))
   var wait: String?
 
   @Flag(help: "Join as a drained server, which gets no traffic until you run afloat undrain.")
@@ -55,12 +56,7 @@ struct JoinCommand: ParsableCommand {
 
   @OptionGroup var connection: ConnectionOptions
 
-  private func waitingTime() throws -> TimeSpan {
-    guard let span = Quantities.duration(wait ?? "0s"), span <= .seconds(86_400) else {
-      throw ValidationError("--wait \(wait ?? "") is not a duration of up to 24h, such as 5m")
-    }
-    return span
-  }
+  private func waitingTime() throws -> TimeSpan { try Quantities.waitingTime(wait ?? "0s", of: "--wait") }
 
   func validate() throws {
     _ = try waitingTime()

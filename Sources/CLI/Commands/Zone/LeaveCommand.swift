@@ -5,17 +5,23 @@ internal import ArgumentParser
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Settings
 
 struct LeaveCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "leave", abstract: "Take this server out of its zone.",
     discussion: """
-      Drains this server first and waits until its connections have finished. Afterwards, its name can be reused.
+      Waits for this server's turn to drain (see cluster.max_draining), and until its connections have finished. Afterwards, its
+      name can be reused.
       Exit status: 0 left, 1 failed, 2 usage; 3 to 5 the drain failed (see `afloat drain --help`), so the server has not left.
       """)
 
   @Flag(help: "Do not drain first.")
   var now = false
+
+  @Option(
+    help: ArgumentHelp("Give up if the drain is still refused after this long, up to 24h.", valueName: "duration"))
+  var wait: String = "1h"
 
   @Flag(
     help:
@@ -29,6 +35,8 @@ struct LeaveCommand: ParsableCommand {
   var stateDir: String?
 
   @OptionGroup var connection: ConnectionOptions
+
+  func validate() throws { _ = try Quantities.waitingTime(wait, of: "--wait") }
 
   func run() throws {
     let local = try LocalNode(connection.client(), stateDirectory: stateDir)
@@ -44,14 +52,14 @@ struct LeaveCommand: ParsableCommand {
     _ = try client.ask(Endpoints.membership)
     let answer: APIDrainAnswer
     do {
-      let request = APIDrainRequest(reason: "it leaves the zone", by: Operator.name)
-      answer = try client.ask(Endpoints.drain, request).value()
-    } catch let fault as ClientFault {
-      let status = DrainCommand.exitStatus(of: fault)
+      var request = APIDrainRequest(reason: "it leaves the zone", by: Operator.name)
+      request.leaving = true
+      answer = try DrainCommand.ask(request, connection, within: try Quantities.waitingTime(wait, of: "--wait")).value()
+    } catch let failure as CommandFailure {
       let remedy =
-        status == DrainCommand.Exit.refused
+        failure.exitStatus == DrainCommand.Exit.refused
         ? "--now to leave without a drain" : "--force to leave without telling the core members"
-      throw CommandFailure("\(fault); run afloat leave \(remedy)", exitStatus: status)
+      throw CommandFailure("\(failure); run afloat leave \(remedy)", exitStatus: failure.exitStatus)
     }
     do { try DrainCommand.watch(answer, connection, printsResult: false) } catch let status as ExitCode {
       throw CommandFailure(

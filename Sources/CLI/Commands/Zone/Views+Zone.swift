@@ -33,6 +33,10 @@ extension Views {
       if zone.silent > named.count { text += "; … (afloat members --state unreachable)" }
     }
     text += "\n"
+    let others: [(count: Int, words: String)] = [
+      ((zone.unreachable ?? 0) - zone.silent, "both drained and unreachable"), (zone.gone ?? 0, "gone"),
+    ].filter { $0.count > 0 }
+    if !others.isEmpty { text += "of these: \(others.map { "\($0.count) \($0.words)" }.joined(separator: ", "))\n" }
     let labels = zone.labels.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.map { "\($0.key) \($0.value)" }
     if !labels.isEmpty { text += "labels: \(Words.few(labels, limit: Self.namedLabelCount))\n" }
     if zone.oldKey > 0 {
@@ -56,13 +60,17 @@ extension Views {
     ])
     for server in servers {
       var state = server.state.shown
+      if server.gone == true { state += ", gone" } else if server.lost == true { state += ", lost" }
       if !server.heard, let silence = silence(server) { state += ", last seen \(silence) ago" }
       if server.oldKey { state += ", old key" }
-      let pools = server.pools.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value.rawValue)" }
+      let pools = server.pools.sorted { $0.key < $1.key }.map { pool, state in
+        "\(pool) \(state.rawValue)" + (state != .down && server.down?.contains(pool) == true ? " and down" : "")
+      }
       table.add(
         Cell(server.name, .strong), Cell(server.address ?? "-"),
         Cell(server.labels.isEmpty ? "-" : server.labels.joined(separator: ",")), Cell(state, tone(server.state)),
-        Cell(pools.isEmpty ? "-" : Words.few(pools)), Cell(Words.ago(server.joined, now: now)), Cell(server.version))
+        Cell(pools.isEmpty ? "-" : pools.joined(separator: ", ")), Cell(Words.ago(server.joined, now: now)),
+        Cell(server.version))
     }
     return table.text(style)
   }

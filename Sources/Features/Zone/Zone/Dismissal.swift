@@ -5,6 +5,7 @@ package import Primitives
 package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   case invitationOver, invitationRevoked, full
   case nameTaken(NodeName)
+  case nameNotExpired(NodeName)
   case stillReachable(NodeName)
   case nameOfCore(NodeName)
   case promoted(NodeName)
@@ -17,10 +18,13 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   /// The same request may succeed later.
   package var isTemporary: Bool {
     switch self {
-    case .stillReachable, .addressTaken, .tooFast: true
+    case .nameNotExpired, .stillReachable, .addressTaken, .tooFast: true
     default: false
     }
   }
+
+  /// The machine is to ask the other members too, since its attempts show them that servers can reach them.
+  package var concernsAll: Bool { if case .nameNotExpired = self { true } else { false } }
 
   package var description: String {
     switch self {
@@ -31,6 +35,9 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .nameTaken(let name):
       "another server is called \(name) (join with --node NAME; if this machine replaces that server, "
         + "run `afloat invite --replace \(name)` on a core member for a new invitation)"
+    case .nameNotExpired(let name):
+      "another server is called \(name); its name is freed once it has been undrained, unreachable and down for "
+        + "cluster.forget_after (wait for that with --wait, or join with --node NAME)"
     case .stillReachable(let name): "the server \(name) is still reachable, so it cannot be replaced (stop it first)"
     case .nameOfCore(let name): "\(name) is the name of a core member (join with --node NAME)"
     case .promoted(let name):

@@ -1,26 +1,18 @@
-// The servers that one core member hears. Silence is shown at once, but it takes a server out of pools without checks only if the
-// fault is likely the server's: not after this member stood still, and not when most servers fall silent together.
+// The life cycles of all servers at one core member. Silence is shown at once, but has consequences only if the fault is likely the
+// server's: not after this member stood still, not while it hears no server, and not just after most have fallen silent together.
 
-package import Primitives
+internal import Intents
+internal import Primitives
 
 package struct Roster: Sendable {
-  package enum State: Sendable {
-    /// It has not been heard yet, and still has time to connect.
-    case awaited
-    case heard
-    case silent
-    /// It is silent, and pools without checks do without it.
-    case out
-  }
+  /// The verdicts that outlast a restart, so that no client goes to a server that is long dead.
+  package struct Verdicts: Equatable, Sendable {
+    /// Pools without checks do without these.
+    package var out: Set<Serial>
+    /// All pools do without these.
+    package var lost: Set<Serial>
 
-  package struct Presence: Sendable {
-    package fileprivate(set) var state = State.awaited
-    package fileprivate(set) var lastHeard: Instant?
-    fileprivate var deadline: Instant
-    /// Its last report, or the time when this member learned of it.
-    fileprivate var since: Instant
-
-    package var isSilent: Bool { state == .silent || state == .out }
+    package init(out: Set<Serial> = [], lost: Set<Serial> = []) { (self.out, self.lost) = (out, lost) }
   }
 
   /// Sweeps that lie further apart mean that this member stood still.
@@ -30,92 +22,121 @@ package struct Roster: Sendable {
   /// After most were silent, the last ones get this long to find their way back.
   private static let recovery = ZoneTiming.connectionSilence + ZoneTiming.arrival
 
-  private var servers: [Serial: Presence] = [:]
+  private var servers: [Serial: ServerLife] = [:]
   private var lastSweep: Instant
   private var doubtUntil: Instant
-  /// The last sweep that found half of all servers unreachable.
-  private var outageAt = Instant(nanoseconds: 0)
-  package private(set) var out: Set<Serial> = []
-  /// More than half of the servers have fallen silent together.
+  /// The last time at which some server's machine reached this member, and the time since which that has had no gap.
+  private var contact: (last: Instant, since: Instant)
+  package private(set) var verdicts: Verdicts { didSet { revision += 1 } }
+  /// Rises when `verdicts` change.
+  package private(set) var revision: UInt64 = 0
+  /// More than half of the servers have just fallen silent together, or none is heard.
   package private(set) var mostAreSilent = false
 
-  init(now: Instant) {
-    lastSweep = now
-    doubtUntil = now
+  init(_ serials: [Serial], stored: Verdicts, now: Instant) {
+    (lastSweep, doubtUntil, contact) = (now, now, (now, now))
+    verdicts = Verdicts(out: stored.out.intersection(serials), lost: stored.lost.intersection(serials))
+    for serial in serials {
+      servers[serial] = ServerLife(isOut: stored.out.contains(serial), isLost: stored.lost.contains(serial), now: now)
+    }
   }
 
-  package subscript(serial: Serial) -> Presence? { servers[serial] }
+  package subscript(serial: Serial) -> ServerLife? { servers[serial] }
 
-  /// The servers that have been unreachable for `span`. While half of all are unreachable, the cause may be here, so there are none.
-  /// The time starts anew after that, since servers return one by one.
-  package func expired(after span: TimeSpan, now: Instant) -> [Serial] {
-    let silent = servers.filter(\.value.isSilent)
-    return isOutage(unreachable: silent.count)
-      ? [] : silent.filter { now - max($0.value.since, outageAt) >= span }.keys.sorted()
-  }
+  /// Only these need `observe`.
+  package var silent: [Serial] { servers.compactMap { $1.isSilent ? $0 : nil } }
 
-  /// One unreachable server beside a reachable one is no outage.
-  private func isOutage(unreachable count: Int) -> Bool {
-    2 * count >= servers.count && (count, servers.count) != (1, 2)
-  }
+  func expired(after span: TimeSpan) -> [Serial] { servers.filter { $1.hasExpired(after: span) }.keys.sorted() }
 
-  mutating func add(_ serial: Serial, now: Instant) {
-    if servers[serial] == nil { servers[serial] = Presence(deadline: now + ZoneTiming.arrival, since: now) }
-  }
-
-  mutating func add(out serial: Serial, now: Instant) {
-    servers[serial] = Presence(state: .out, deadline: now, since: now)
-    out.insert(serial)
+  mutating func follow(_ record: ServerRecord, now: Instant) {
+    servers[record.serial, default: ServerLife(now: now)].isDrained =
+      record.drain.value.map { $0.isLeaving != true } ?? false
   }
 
   mutating func remove(_ serial: Serial) {
     servers[serial] = nil
-    out.remove(serial)
+    forgetVerdicts(on: serial)
   }
 
   /// True if the server was silent.
   mutating func hear(_ serial: Serial, now: Instant) -> Bool {
     guard let index = servers.index(forKey: serial) else { return false }
-    let before = servers.values[index]
-    servers.values[index] = Presence(state: .heard, lastHeard: now, deadline: now + ZoneTiming.silence, since: now)
-    if before.state == .out { out.remove(serial) }
+    let before: ServerLife = servers.values[index]
+    servers.values[index].hear(now: now)
+    noteContact(now: now)
+    if before.contact == .out || before.isLost { forgetVerdicts(on: serial) }
     return before.isSilent
   }
 
-  /// This member has caused a silence itself, so every server gets more time.
-  mutating func excuse(until: Instant) {
-    servers = servers.mapValues {
-      Presence(state: $0.state, lastHeard: $0.lastHeard, deadline: max($0.deadline, until), since: $0.since)
-    }
+  /// A server or an invited machine has reached this member, so the silence of others is no outage here.
+  mutating func noteContact(now: Instant) {
+    contact = (now, now - contact.last > ZoneTiming.silence ? now : contact.since)
   }
+
+  /// This member has caused a silence itself, so every server gets more time.
+  mutating func excuse(until: Instant) { for index in servers.indices { servers.values[index].excuse(until: until) } }
+
+  /// An outage here fails all checks too. It would cost a server that runs without its agent its place for good, so the loss of such
+  /// a server needs a witness.
+  /// - Returns: true for a new loss.
+  mutating func observe(_ serial: Serial, _ health: ServerLife.Health, isTakenOut: Bool, now: Instant) -> Bool {
+    guard var life: ServerLife = servers[serial], life.isSilent else { return false }
+    life.observe(health, isTakenOut: isTakenOut, now: now)
+    servers[serial] = life
+    let hasWitness: Bool = life.hasFailed(before: contact.last) && now - contact.since >= Self.recovery
+    guard health == .failing, !life.isLost, !life.hasServedAlone || hasWitness else { return false }
+    lose(serial)
+    return true
+  }
+
+  /// Another member's link to the server may be at fault, so its word counts only where this member has not watched by itself.
+  mutating func adoptLoss(of serial: Serial) { if servers[serial]?.isUnwatched == true { lose(serial) } }
 
   /// Returns the servers that have just fallen silent.
   mutating func sweep(now: Instant) -> [Serial] {
-    let pause = now - lastSweep
-    lastSweep = now
+    let pause: TimeSpan = now - exchange(&lastSweep, with: now)
     // After a long pause the servers have given their connections up.
     if pause > Self.lateness {
       excuse(until: now + (pause > ZoneTiming.echo - ZoneTiming.report ? ZoneTiming.arrival : ZoneTiming.silence))
     }
-    var fallen: [Serial] = []
-    var overdue: [Serial] = []
-    var silentCount = 0
-    for (serial, presence) in servers {
-      if presence.state == .silent {
-        silentCount += 1
-        if now >= presence.deadline + Self.together { overdue.append(serial) }
-      } else if presence.state != .out, now >= presence.deadline {
-        fallen.append(serial)
+    var (fallen, silent): ([Serial], [Serial]) = ([], [])
+    var (recentCount, recentInCount, inCount): (Int, Int, Int) = (0, 0, 0)
+    for index in servers.indices {
+      if servers.values[index].checkDeadline(now: now) { fallen.append(servers.keys[index]) }
+      guard case let life:ServerLife = servers.values[index], life.isSilent else { continue }
+      silent.append(servers.keys[index])
+      if life.contact == .silent { inCount += 1 }
+      if life.isRecentLoss(now: now) {
+        recentCount += 1
+        if life.contact == .silent { recentInCount += 1 }
       }
     }
-    for serial in fallen { servers[serial]?.state = .silent }
-    mostAreSilent = 2 * (silentCount + fallen.count) > servers.count - out.count
-    if isOutage(unreachable: silentCount + fallen.count + out.count) { outageAt = now }
+    let reachableCount: Int = servers.count - silent.count
+    let hearsNobody: Bool = now - contact.last > ZoneTiming.connectionSilence
+    mostAreSilent = recentInCount > reachableCount || hearsNobody && inCount > 0
     if mostAreSilent { doubtUntil = now + Self.recovery }
-    if now >= doubtUntil {
-      for serial in overdue { servers[serial]?.state = .out }
-      out.formUnion(overdue)
+    // One unreachable server beside a reachable one is no outage.
+    let isOutage: Bool = recentCount >= reachableCount && (recentCount, reachableCount) != (1, 1)
+    for serial in silent {
+      guard var life: ServerLife = servers[serial] else { continue }
+      if now >= doubtUntil, life.isOverdue(by: Self.together, now: now) {
+        life.takeOut()
+        verdicts.out.insert(serial)
+      }
+      let isExcused: Bool = hearsNobody || isOutage && life.isRecentLoss(now: now)
+      life.age(by: isExcused ? .zero : min(pause, Self.lateness), now: now)
+      servers[serial] = life
     }
     return fallen.sorted()
+  }
+
+  private mutating func lose(_ serial: Serial) {
+    servers[serial]?.lose()
+    verdicts.lost.insert(serial)
+  }
+
+  private mutating func forgetVerdicts(on serial: Serial) {
+    verdicts.out.remove(serial)
+    verdicts.lost.remove(serial)
   }
 }

@@ -46,6 +46,8 @@ package struct ZoneDesk: Sendable {
   package private(set) var register: ZoneRegister
   package private(set) var roster: Roster
   package var reserved: Reserved
+  /// `cluster.forget_after`.
+  package var forgetAfter: TimeSpan?
   private var lines: [Serial: Line] = [:]
   private var writes: [Serial: Allowance] = [:]
   private var looks: [Serial: Allowance] = [:]
@@ -55,18 +57,29 @@ package struct ZoneDesk: Sendable {
   private var vetoes: [Serial: (stamp: WriteStamp, until: Instant)] = [:]
   private var effects: [Effect] = []
 
-  package init(node: NodeName, register: ZoneRegister, out: Set<Serial> = [], reserved: Reserved, now: Instant) {
+  package init(
+    node: NodeName, register: ZoneRegister, verdicts: Roster.Verdicts = .init(), reserved: Reserved, now: Instant
+  ) {
     self.node = node
     self.register = register
     self.reserved = reserved
-    roster = Roster(now: now)
-    for serial in out where register.counts(serial) { roster.add(out: serial, now: now) }
-    for record in register.servers { roster.add(record.serial, now: now) }
+    roster = Roster(register.servers.map(\.serial), stored: verdicts, now: now)
+    for record in register.servers { roster.follow(record, now: now) }
   }
 
   package mutating func takeEffects() -> [Effect] { exchange(&effects, with: []) }
 
   package func line(of serial: Serial) -> LineID? { lines[serial]?.id }
+
+  /// The servers that `max_draining` counts.
+  package var counted: [ServerRecord] {
+    register.servers.filter {
+      !reserved.names.contains($0.name) && $0.address.value != nil && roster[$0.serial]?.isGone != true
+    }
+  }
+
+  /// The servers that this member would forget by `forgetAfter`.
+  package var expired: [Serial] { forgetAfter.map(roster.expired) ?? [] }
 
   // MARK: The register
 
@@ -77,7 +90,7 @@ package struct ZoneDesk: Sendable {
       for loser in register.serials(of: name).dropFirst() { drop(loser, .nameTaken(name)) }
       guard let record = register[name] else { continue }
       if roster[record.serial] == nil { effects.append(.event(.joined, name)) }
-      roster.add(record.serial, now: now)
+      roster.follow(record, now: now)
       noteVeto(in: record, now: now)
       guard let line = lines[record.serial] else { continue }
       if line.address == record.address.value {
@@ -162,7 +175,9 @@ package struct ZoneDesk: Sendable {
     let replaced = register[name]
     if let replaced {
       if replaced.serial == serial { return }
-      guard invitation.replaces(replaced.serial) else { throw .nameTaken(name) }
+      guard invitation.replaces(replaced.serial) else {
+        throw refusal(for: replaced, address, now: now, unixNow: unixNow)
+      }
       guard roster[replaced.serial]?.isSilent ?? true else { throw .stillReachable(name) }
     }
     // Host names ignore case, so these are most likely one machine.
@@ -171,7 +186,7 @@ package struct ZoneDesk: Sendable {
     }
     if let core = reserved.names.first(where: isAlike) { throw .nameOfCore(core) }
     if let twin = register.records.values.first(where: { $0.name != name && isAlike($0.name) }) {
-      throw .nameTaken(twin.name)
+      throw refusal(for: twin, address, now: now, unixNow: unixNow)
     }
     guard replaced != nil || register.count < ZoneRegister.maximumServerCount else { throw .full }
     let stamp = WriteStamp(time: unixNow, author: node)
@@ -192,6 +207,19 @@ package struct ZoneDesk: Sendable {
     part.records = displaced.filter { $0.name != name } + [record]
     merge(part, now: now)
     effects.append(.spread(part))
+  }
+
+  /// An invited machine at `address` asks for the name of `holder`. Only `forgetAfter` frees it, since that server may be rebooting.
+  private mutating func refusal(for holder: ServerRecord, _ address: IPAddress, now: Instant, unixNow: Int64)
+    -> Dismissal
+  {
+    guard forgetAfter != nil else { return .nameTaken(holder.name) }
+    roster.noteContact(now: now)
+    // The new machine's application would pass the checks of its predecessor, and keep that record alive.
+    if holder.address.value == address, let heirless = try? vacating(address, WriteStamp(time: unixNow, author: node)) {
+      write(heirless, now: now)
+    }
+    return .nameNotExpired(holder.name)
   }
 
   /// A server introduces itself on a new line, or has new facts on its present one.
@@ -248,6 +276,17 @@ package struct ZoneDesk: Sendable {
       if let record = register.records[serial] { effects.append(.event(.silent, record.name)) }
     }
   }
+
+  /// Call often for each server of `roster.silent`. `isTakenOut`: an operator has set it to `drain` or `maint` in a pool.
+  /// - Returns: true for a new loss, of which the other members are to hear.
+  package mutating func observe(_ serial: Serial, _ health: ServerLife.Health, isTakenOut: Bool = false, now: Instant)
+    -> Bool
+  {
+    roster.observe(serial, health, isTakenOut: isTakenOut, now: now)
+  }
+
+  /// Takes another member's losses.
+  package mutating func adopt(losses: some Sequence<Serial>) { for serial in losses { roster.adoptLoss(of: serial) } }
 
   /// This member has closed lines for a reason of its own.
   package mutating func awaitAll(now: Instant) { roster.excuse(until: now + ZoneTiming.arrival) }

@@ -11,6 +11,8 @@ final class ZoneMember {
   let index: Int
   let name: NodeName
   var disk = ZoneRegister()
+  var storedVerdicts: Roster.Verdicts = Roster.Verdicts()
+  var forgetAfter: TimeSpan? { didSet { desk.forgetAfter = forgetAfter } }
   /// The error of its time of day.
   var skew = TimeSpan.zero
   /// Work waits here while the member stands still.
@@ -52,7 +54,8 @@ final class ZoneMember {
       part.ended = []
       disk.merge(part)
     }
-    desk = ZoneDesk(node: name, register: disk, reserved: desk.reserved, now: world.now)
+    desk = ZoneDesk(node: name, register: disk, verdicts: storedVerdicts, reserved: desk.reserved, now: world.now)
+    desk.forgetAfter = forgetAfter
     (repairs, peers) = (RepairSchedule(), [:])
     every(ZoneTiming.sweep * (world.fault == .rareSweeps ? 3 : 1)) { self.sweep() }
     every(.seconds(1)) {
@@ -96,11 +99,13 @@ final class ZoneMember {
   // MARK: The desk
 
   private func withDesk(_ work: (inout ZoneDesk) throws -> Void) rethrows {
-    let digest = desk.register.digest
+    let before: (UInt64, UInt64) = (desk.register.digest, desk.roster.revision)
     defer {
       for effect in desk.takeEffects() { carryOut(effect) }
-      if desk.register.digest != digest, !exchange(&isWritePlanned, with: true) {
-        after(Self.writeDelay) { [self] in (disk, isWritePlanned) = (desk.register, false) }
+      if (desk.register.digest, desk.roster.revision) != before, !exchange(&isWritePlanned, with: true) {
+        after(Self.writeDelay) { [self] in
+          (disk, storedVerdicts, isWritePlanned) = (desk.register, desk.roster.verdicts, false)
+        }
       }
     }
     try work(&desk)
@@ -151,9 +156,24 @@ final class ZoneMember {
   private func report() {
     for peer in world.members where peer !== self {
       let life = peer.isRunning && world.network.joins(self, peer) ? peer.life : nil
-      if exchange(&peers[peer.index], with: life) != life { repairs.connected(peer.name) }
+      if exchange(&peers[peer.index], with: life) != life { connected(to: peer) }
       send(to: peer) { [digest = desk.register.digest] in peer.compare(digest, of: self) }
     }
+  }
+
+  private func connected(to peer: ZoneMember) {
+    repairs.connected(peer.name)
+    send(losses: desk.roster.verdicts.lost, to: peer)
+  }
+
+  private func send(losses: Set<Serial>, to peer: ZoneMember) {
+    if world.fault != .lossesNotShared { send(to: peer) { peer.withDesk { $0.adopt(losses: losses) } } }
+  }
+
+  func observe(_ serial: Serial, _ health: ServerLife.Health) {
+    var isNewLoss: Bool = false
+    withDesk { isNewLoss = $0.observe(serial, health, now: world.now) }
+    if isNewLoss { for peer in world.members { send(losses: [serial], to: peer) } }
   }
 
   private func compare(_ digest: UInt64, of peer: ZoneMember) {

@@ -151,14 +151,14 @@ extension ZoneSimulation {
     after(pause) { server.start() }
   }
 
-  private func join(_ server: ZoneServer) {
+  func join(_ server: ZoneServer) {
     note("joins", "\(server.name)")
     excuse(server, for: Self.longestTrouble)
     let first = draw(members.count)
     server.join(at: members[first...] + members[..<first])
   }
 
-  private func forget(_ server: ZoneServer, at member: ZoneMember) {
+  func forget(_ server: ZoneServer, at member: ZoneMember) {
     guard member.isAwake else { return }
     let part = member.desk.register.ending([server.name], at: member.stamp.time)
     doomed.formUnion(part.ended.map(\.serial))

@@ -49,7 +49,7 @@ extension ZoneSimulation {
   func watch() {
     let blameless = servers.filter { $0.isRunning && $0.original == nil && now >= $0.excusedUntil }
     for member in members where member.isRunning {
-      let out = member.desk.roster.out
+      let out = member.desk.roster.verdicts.out
       guard let server = blameless.first(where: { out.contains($0.serial) }) else { continue }
       require(false, "\(member.name) takes the living \(server.name) out")
     }
@@ -65,7 +65,7 @@ extension ZoneSimulation {
       guard server.stoppedAt == death else { return }
       for member in members where member.isAwake && member.punctualSince + ZoneTiming.arrival <= death {
         require(
-          member.desk.roster[server.serial]?.state != .heard, "\(member.name) does not show \(server.name) as dead")
+          member.desk.roster[server.serial]?.contact != .heard, "\(member.name) does not show \(server.name) as dead")
       }
     }
   }
@@ -90,8 +90,8 @@ extension ZoneSimulation {
         require((presence != nil) == counts, "roster and register of \(member.name) differ on \(server.name)")
         guard let presence else { continue }
         require(
-          server.isRunning ? presence.state == .heard : presence.isSilent,
-          "\(server.name) is still \(presence.state) at \(member.name)")
+          server.isRunning ? presence.contact == .heard : presence.isSilent,
+          "\(server.name) is still \(presence.contact) at \(member.name)")
       }
     }
     // The next round may write these drains again.

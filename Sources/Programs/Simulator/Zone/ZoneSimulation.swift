@@ -1,5 +1,6 @@
 // A zone under faults: the real desks and schedules, in shells that drive them as the agent does. A history has several rounds.
-// Each round brings one kind of trouble and everyday changes, then a calm, and then everything must be in order.
+// Each round brings one kind of trouble and everyday changes, then a calm, and then everything must be in order. An autoscaler then
+// takes over the fleet (ZoneFleet.swift).
 
 internal import Primitives
 internal import Zone
@@ -11,6 +12,9 @@ package enum ZoneFault: String, CaseIterable, Sendable {
   case endsNotStored = "ends-not-stored"
   case rareSweeps = "rare-sweeps"
   case noRedial = "no-redial"
+  case trustsAddresses = "trusts-addresses"
+  case lossesNotShared = "losses-not-shared"
+  case countsGoneServers = "counts-gone-servers"
 }
 
 package final class ZoneSimulation {
@@ -46,6 +50,7 @@ package final class ZoneSimulation {
     let world = ZoneSimulation(seed: seed, fault: fault, keepsLog: keepsLog)
     world.populate(serverCount)
     for _ in 0..<roundCount where world.outcome.violation == nil { world.playRound() }
+    if world.outcome.violation == nil { ZoneFleet(world).play() }
     world.outcome.counts["seconds"] = Int(world.now.nanoseconds / 1_000_000_000)
     // Waiting events hold the world.
     world.queue = EventQueue()

@@ -19,7 +19,7 @@ struct RegisteredServer {
   var health: HealthState
   var probe: HealthProbe
   var administration = ServerAdministration.ready
-  /// It has no checks, and its agent has fallen silent.
+  /// Its agent is unreachable, so it gets no clients whatever its checks say.
   var isSilent = false
   /// When its last check passed; nil after one that did not.
   var passedAt: Instant?

@@ -343,7 +343,7 @@ struct ServerRegistry {
         changes.append(
           ServerChange(
             index: index, cause: isSilent ? "its agent is unreachable" : "its agent is reachable again",
-            isTold: wanted == .ready)
+            isTold: wanted == .ready && server.health.verdict != .down)
         )
       }
       if server.administration == wanted { continue }

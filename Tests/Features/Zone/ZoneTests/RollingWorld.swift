@@ -15,6 +15,7 @@ struct RollingWorld {
     var hasLeft = false
     var isNeeded = false
     var isPastDeadline = false
+    var life: ServerLife?
   }
 
   var run: RollingRun
@@ -77,7 +78,7 @@ struct RollingWorld {
       machine.upAt = now + .seconds(1)
       return machine.fault
     case .undrain:
-      #expect(machine.drain == .ours && now >= machine.upAt && !machine.isBroken)
+      #expect(machine.drain == .ours && (now >= machine.upAt && !machine.isBroken || machine.life?.isLost == true))
       machine.drain = .absent
     }
     return nil
@@ -90,6 +91,7 @@ struct RollingWorld {
     sight.isNeeded = machine.isNeeded && machine.drain == .ours
     sight.isPastDeadline = machine.isPastDeadline
     sight.hasLeft = machine.hasLeft
+    sight.life = machine.life
     sight.drain = machine.drain
     sight.blocker = now >= machine.emptyAt ? nil : "1 connection"
     sight.heardAt = isUp || !run.record.reboots ? now : nil

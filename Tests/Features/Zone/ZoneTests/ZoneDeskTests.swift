@@ -22,7 +22,7 @@ import Zone
 
   func name(_ server: UInt8) -> NodeName { NodeName("s\(server)")! }
   func address(_ host: UInt8) -> IPAddress { IPAddress("192.0.2.\(host)")! }
-  func state(_ server: UInt8) -> Roster.State? { desk.roster[Serial(bytes: [server])]?.state }
+  func state(_ server: UInt8) -> ServerLife.Contact? { desk.roster[Serial(bytes: [server])]?.contact }
 
   func join(_ server: UInt8, from host: UInt8, round: Int = 2, end: Int64 = 9) throws {
     try desk.join(
@@ -98,8 +98,13 @@ import Zone
     pass(7, hearing: [2, 3])
     #expect(state(1) == .heard)
     pass(1, hearing: [1, 2, 3])
-    pass(60, hearing: [3])
-    #expect(desk.roster.mostAreSilent && desk.roster.out.isEmpty)
+    pass(30, hearing: [3])
+    #expect(desk.roster.mostAreSilent && desk.roster.verdicts.out.isEmpty)
+    pass(600, hearing: [])
+    #expect(desk.roster.mostAreSilent && desk.roster.verdicts.out.isEmpty)
+    // The guard counts only recent losses.
+    pass(21, hearing: [3])
+    #expect(!desk.roster.mostAreSilent && desk.roster.verdicts.out.count == 2)
   }
 
   @Test func aKnownCopyWaitsLongerThanAServerThatHasMoved() throws {

@@ -36,6 +36,8 @@ package struct RollingTarget: Codable, Equatable, Sendable {
   package internal(set) var cause: String?
   /// The agent that ran the command has ended before it.
   var isResultUnknown: Bool?
+  /// It is to be skipped for this cause. If it is lost, its drain ends first.
+  var skipCause: String?
 
   package init(name: NodeName, serial: Serial?) {
     self.name = name

@@ -40,6 +40,9 @@ package struct RollingRun: Sendable {
   private static let retryInterval = TimeSpan.milliseconds(500)
   /// A drain is overdue this long before its phase times out, or halfway if that is later.
   private static let timeToMoveFlows: TimeSpan = .seconds(30)
+  /// A skipped server without a sign of life keeps its drain if it is not known to be lost within this time.
+  private static let timeToShowLoss: TimeSpan = .seconds(30)
+  private static let earlyLoss: String = "it was unreachable and down before its turn"
 
   package private(set) var record: RollingRecord
   private var watches: [Watch]
@@ -122,11 +125,12 @@ package struct RollingRun: Sendable {
     enter(.failed, index, now, cause: fault)
   }
 
-  /// Goes on with a stopped run. Skipped targets keep their drain.
+  /// Goes on with a stopped run. Skipped targets keep their drain, unless they are lost.
   package mutating func resume(skipping: Bool, now: Instant) {
     precondition(state == .stopped, "only a stopped run is resumed")
     for (index, target) in record.targets.enumerated() where target.phase == .failed {
-      enter(skipping ? .skipped : .admitting, index, now, cause: skipping ? target.cause : nil)
+      record.targets[index].skipCause = skipping ? target.cause : nil
+      enter(.admitting, index, now)
     }
   }
 
@@ -148,6 +152,7 @@ package struct RollingRun: Sendable {
       watches[index].rebootedAt = now
     }
     let target = record.targets[index]
+    if let cause = target.skipCause { return pass(index, cause, sight, now) }
     if sight.isNeeded { watches[index].isGivenBack = true }
     if isHalted || watches[index].isGivenBack, target.action == .notBegun { return release(index, sight, now) }
     if record.wish == .abandon {
@@ -167,10 +172,21 @@ package struct RollingRun: Sendable {
     if sight.drain == .ours { insist(on: .undrain, index, now) } else { enter(.waiting, index, now) }
   }
 
+  /// The drain of a lost server would fill `max_draining` for ever.
+  private mutating func pass(_ index: Int, _ cause: String, _ sight: RollingSight, _ now: Instant) {
+    if sight.drain == .ours, record.wish == .proceed {
+      if sight.isAbsent { return insist(on: .undrain, index, now) }
+      if !sight.hasRun(since: watches[index].since), now - watches[index].since < Self.timeToShowLoss { return }
+    }
+    enter(.skipped, index, now, cause: cause)
+  }
+
   private mutating func admit(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     switch sight.drain {
     case .ours: enter(.draining, index, now)
     case .foreign(let author): skip(index, drainedBy: author, now)
+    case .absent where sight.isAbsent && record.targets[index].action == .notBegun:
+      enter(.skipped, index, now, cause: Self.earlyLoss)
     case .absent:
       if record.targets[index].vips == nil, !sight.pathFaults.isEmpty {
         record.targets[index].pathFaults = sight.pathFaults
@@ -188,6 +204,10 @@ package struct RollingRun: Sendable {
     switch sight.drain {
     case .absent: enter(.failed, index, now, cause: "the node was undrained outside this run")
     case .foreign(let author): skip(index, drainedBy: author, now)
+    case .ours where record.targets[index].action == .notBegun && !sight.hasRun(since: watches[index].since):
+      guard sight.isAbsent else { return wait(index, "its drain did not finish", "its agent is unreachable", now) }
+      record.targets[index].skipCause = Self.earlyLoss
+      enter(.admitting, index, now)
     case .ours:
       let longest: TimeSpan = record.timeout - min(record.timeout / 2, Self.timeToMoveFlows)
       watches[index].isOverdue = sight.isPastDeadline || now - watches[index].since >= longest

@@ -23,6 +23,8 @@ package struct RollingSight: Sendable {
   package var isNeeded = false
   /// The last word of its agent; nil while that is silent.
   package var heardAt: Instant?
+  /// Nil for a core member.
+  package var life: ServerLife?
   package var boot: String?
   /// A lack of health besides its checks.
   package var ailment: String?
@@ -34,6 +36,11 @@ package struct RollingSight: Sendable {
   package var idleCause: String?
 
   package init() {}
+
+  var isAbsent: Bool { life?.isAbsent == true }
+
+  /// The loss of a server shows only after some seconds, so a run asks for a later sign of life.
+  func hasRun(since moment: Instant) -> Bool { life.map { $0.lastSign ?? moment > moment } ?? true }
 
   /// Nil if it is healthy. Only signs of life from after `moment` count.
   package func lack(after moment: Instant) -> String? {

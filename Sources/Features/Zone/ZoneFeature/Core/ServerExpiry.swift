@@ -24,24 +24,20 @@ final class ServerExpiry: AgentPart, ClusterReading {
   private let nextCheck = Mutex(Instant(nanoseconds: 0))
   private let wakeUps = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
-  init(_ orders: ZoneOrders, board: ConfigurationBoard) { (self.orders, self.board) = (orders, board) }
+  init(_ orders: ZoneOrders, board: ConfigurationBoard) {
+    (self.orders, self.board) = (orders, board)
+    // A machine may ask for an old name before the first step.
+    orders.core.zone.withDesk { $0.forgetAfter = board.configuration.cluster?.forgetAfter }
+  }
 
   var cluster: Cluster { orders.cluster }
 
-  /// A server must be down in all its pools. Otherwise it has only lost its agent, or an operator has taken it out.
-  private var expired: [Serial] {
-    guard let span = board.configuration.cluster?.forgetAfter,
-      case let serials = orders.core.zone.desk.roster.expired(after: span, now: Clock.monotonic), !serials.isEmpty
-    else { return [] }
-    let view = orders.core.zoneView()
-    let records = serials.compactMap { view.desk.register.records[$0] }
-    return zip(records, view.rows(records)).filter { record, row in
-      record.drain.value == nil && row.pools.values.allSatisfy { $0 == .down }
-    }.map(\.0.serial)
-  }
+  private var expired: [Serial] { orders.core.zone.desk.expired }
 
   func step(_ step: inout ClusterStep) {
-    guard board.configuration.cluster?.forgetAfter != nil, nextCheck.withLock({ $0 }) <= step.now else { return }
+    let span: TimeSpan? = board.configuration.cluster?.forgetAfter
+    orders.core.zone.withDesk { $0.forgetAfter = span }
+    guard span != nil, nextCheck.withLock({ $0 }) <= step.now else { return }
     nextCheck.withLock { [now = step.now] in $0 = now + Self.interval }
     wakeUps.continuation.yield()
   }

@@ -67,10 +67,8 @@ extension ZoneCore {
           remedy: "upgrade \(older), run `afloat server \(entry.pool)/\(entry.server) drain`")
       ]
     }
-    let core = zone.plan.reserved.names
-    let servers = zone.register.servers.filter {
-      !core.contains($0.name) && ($0.address.value != nil || $0.name == node)
-    }
+    let servers: [ServerRecord] =
+      zone.desk.counted.filter { $0.name != node } + [zone.register[node]].compactMap(\.self)
     return ServerAdmission(
       servers: servers, shares: plan.drainShares, usualLimit: plan.maximumDraining, isOwnRequest: origin == node
     )

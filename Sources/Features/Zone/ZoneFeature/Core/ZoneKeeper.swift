@@ -17,13 +17,16 @@ struct ZoneState: Sendable {
   let drains: [NodeName: DrainIntent]
   /// Servers that pools without checks do without.
   let out: Set<NodeName>
+  /// Servers that all pools do without.
+  let lost: Set<NodeName>
 
-  fileprivate init(_ desk: ZoneDesk, revision: UInt64) {
+  init(_ desk: ZoneDesk, revision: UInt64) {
     self.revision = revision
     register = desk.register
     let servers = desk.register.servers.filter { $0.drain.value != nil && !desk.reserved.names.contains($0.name) }
     drains = servers.reduce(into: [:]) { $0[$1.name] = $1.drain.value }
-    out = Set(desk.roster.out.compactMap { desk.register.records[$0]?.name })
+    out = Set(desk.roster.verdicts.out.compactMap { desk.register.records[$0]?.name })
+    lost = Set(desk.roster.verdicts.lost.compactMap { desk.register.records[$0]?.name })
   }
 }
 
@@ -56,12 +59,9 @@ final class ZoneKeeper: Sendable {
     var calls: [Call] = []
     var answer: Answer?
     var hasThread = false
-    /// The time at which changed verdicts of silence go to the disk.
-    var outDue: Instant?
     var listenFault: String?
   }
 
-  private static let outWriteDelay = TimeSpan.seconds(10)
   private static let twinMemory = TimeSpan.seconds(30)
 
   let wake: WakeUp
@@ -77,7 +77,7 @@ final class ZoneKeeper: Sendable {
     self.store = store
     self.ports = ports
     let desk = ZoneDesk(
-      node: plan.node, register: store.first.register, out: store.first.out, reserved: plan.reserved,
+      node: plan.node, register: store.first.register, verdicts: store.first.verdicts, reserved: plan.reserved,
       now: Clock.monotonic)
     shared = Mutex(Shared(desk: desk, plan: plan))
   }
@@ -111,7 +111,7 @@ final class ZoneKeeper: Sendable {
   var register: ZoneRegister { shared.withLock { $0.desk.register } }
 
   private var content: ZoneStore.Content {
-    shared.withLock { .init(register: $0.desk.register, out: $0.desk.roster.out) }
+    shared.withLock { .init(register: $0.desk.register, verdicts: $0.desk.roster.verdicts) }
   }
 
   var state: ZoneState {
@@ -158,12 +158,12 @@ final class ZoneKeeper: Sendable {
   func withDesk<Value, Fault>(_ work: (inout ZoneDesk) throws(Fault) -> Value) throws(Fault) -> Value
   where Value: Sendable {
     try shared.withLock { shared throws(Fault) in
-      let (digest, outCount) = (shared.desk.register.digest, shared.desk.roster.out.count)
+      let (digest, before) = (shared.desk.register.digest, shared.desk.roster.revision)
       defer {
         for effect in shared.desk.takeEffects() { carryOut(effect, &shared) }
-        if shared.desk.roster.out.count != outCount {
+        if shared.desk.roster.revision != before {
           shared.revision += 1
-          shared.outDue = shared.outDue ?? Clock.monotonic + Self.outWriteDelay
+          store.writeSoon { self.content }
         }
         if shared.desk.register.digest != digest {
           shared.revision += 1
@@ -264,10 +264,6 @@ final class ZoneKeeper: Sendable {
   func sweep(now: Instant) {
     withDesk { $0.sweep(now: now) }
     let summaries = shared.withLock {
-      if let due = $0.outDue, now >= due {
-        $0.outDue = nil
-        store.writeSoon { self.content }
-      }
       $0.twins = $0.twins.filter { now < $0.value.until }
       return $0.summary.takeSummaries(now: now)
     }

@@ -95,7 +95,10 @@ extension ZoneLoop {
   }
 
   func dismiss(_ line: ServerLine, _ why: Dismissal) {
-    send(.dismissed(words: why.description, isFinal: why == .forgotten, isTemporary: why.isTemporary), on: line)
+    send(
+      .dismissed(
+        words: why.description, isFinal: why == .forgotten, isTemporary: why.isTemporary,
+        asksOthers: why.concernsAll ? true : nil), on: line)
   }
 
   func send(_ message: CoreMessage, on line: ServerLine) {

@@ -9,6 +9,7 @@ struct ZonePlan: Equatable, Sendable {
   let cluster: String
   let node: NodeName
   let core: [CoreAddress]
+  let roles: [String: String]
   let keys: ZoneKeys
   let reserved: ZoneDesk.Reserved
 
@@ -18,6 +19,7 @@ struct ZonePlan: Equatable, Sendable {
     core = plan.cluster.members.map {
       CoreAddress(name: $0.name, endpoint: Endpoint(address: $0.address, port: plan.zonePort))
     }
+    roles = plan.cluster.members.reduce(into: [:]) { $0[$1.name.text] = $1.role.rawValue }
     keys = ZoneKeys(cluster: cluster, clusterKeys: plan.cluster.keys)
     reserved = ZoneDesk.Reserved(plan.cluster)
   }
@@ -25,7 +27,8 @@ struct ZonePlan: Equatable, Sendable {
   var endpoint: Endpoint? { core.first { $0.name == node }?.endpoint }
 
   func standing(of record: ServerRecord) -> ServerStanding {
-    ServerStanding(cluster: cluster, core: core, labels: record.labels.value, hasDrain: record.drain.value != nil)
+    ServerStanding(
+      cluster: cluster, core: core, labels: record.labels.value, hasDrain: record.drain.value != nil, roles: roles)
   }
 }
 

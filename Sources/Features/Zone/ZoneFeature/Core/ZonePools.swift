@@ -71,9 +71,17 @@ enum ZonePools {
       {
         change(name) { if $0.administration == .ready { $0.administration = .drain } }
       }
-      // Silence never empties a pool: the applications may outlive their agents.
+      // Another machine may have the address of a server that is lost, forgotten or has moved.
+      for server in pool.servers {
+        guard let name = server.member, pool.labelled?.isMember(name) != true,
+          zone.lost.contains(name) || zone.register[name]?.address.value != server.endpoint.address
+        else { continue }
+        change(name) { $0.isSilent = true }
+      }
+      // Silence alone never empties a pool: the applications may outlive their agents.
       func serves(_ name: NodeName) -> Bool {
-        !zone.out.contains(name) && orders[name.text].map { $0.administration == .ready && $0.weight != 0 } ?? true
+        !zone.out.contains(name) && !zone.lost.contains(name)
+          && orders[name.text].map { $0.administration == .ready && $0.weight != 0 } ?? true
       }
       if pool.check.kind == .none, pool.servers.compactMap(\.member).contains(where: serves) {
         for name in zone.out where isInPool(name) { change(name) { $0.isSilent = true } }

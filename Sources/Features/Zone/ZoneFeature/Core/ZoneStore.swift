@@ -10,17 +10,17 @@ internal import Zone
 final class ZoneStore: Sendable {
   struct Content: Sendable {
     var register = ZoneRegister()
-    /// This member's own verdict, so that its restart sends no client to servers that are long dead.
-    var out: Set<Serial> = []
+    var verdicts: Roster.Verdicts = Roster.Verdicts()
   }
 
   private struct Document: Codable {
     var format = 1
     var register: RegisterPart
     var out: [Serial]?
+    var lost: [Serial]?
   }
   private struct State {
-    var written: (digest: UInt64, out: Set<Serial>)
+    var written: (digest: UInt64, verdicts: Roster.Verdicts)
     var waiting: [@Sendable (String?) -> Void] = []
     var fault: String?
     var isPlanned = false
@@ -45,7 +45,7 @@ final class ZoneStore: Sendable {
       (document, damage) = try file.read()
       if let document {
         content.register.merge(document.register)
-        content.out = Set(document.out ?? [])
+        content.verdicts = Roster.Verdicts(out: Set(document.out ?? []), lost: Set(document.lost ?? []))
       }
     } catch { damage = error }
     mayWrite = damage?.renameError == nil
@@ -55,7 +55,7 @@ final class ZoneStore: Sendable {
     }
     self.file = file
     first = content
-    state = Mutex(State(written: (content.register.digest, content.out)))
+    state = Mutex(State(written: (content.register.digest, content.verdicts)))
   }
 
   var warnings: [String] {
@@ -86,11 +86,12 @@ final class ZoneStore: Sendable {
   }
 
   private func write(_ content: Content) -> String? {
-    let mark = (content.register.digest, content.out)
+    let mark = (content.register.digest, content.verdicts)
     guard state.withLock({ $0.written != mark }) else { return nil }
     var fault = mayWrite ? nil : "\(file.path) cannot be read (repair or remove it, then restart the agent)"
     do {
-      let document = Document(register: content.register.whole, out: content.out.sorted())
+      let document = Document(
+        register: content.register.whole, out: content.verdicts.out.sorted(), lost: content.verdicts.lost.sorted())
       if mayWrite { try file.write(document) }
     } catch { fault = "\(error)" }
     state.withLock {

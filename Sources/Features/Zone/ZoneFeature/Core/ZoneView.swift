@@ -2,6 +2,7 @@
 
 internal import APIModel
 internal import Control
+internal import Intents
 internal import Primitives
 internal import Zone
 
@@ -26,6 +27,8 @@ struct ZoneView: Sendable {
   var summary: APIZoneSummary {
     var summary = APIZoneSummary()
     var silent: [ServerRecord] = []
+    let lives: [ServerLife] = desk.roster.silent.compactMap { desk.roster[$0] }
+    (summary.unreachable, summary.gone) = (lives.count, lives.count(where: \.isGone))
     for record in desk.register.servers {
       switch state(of: record) {
       case .alive: summary.alive += 1
@@ -46,7 +49,7 @@ struct ZoneView: Sendable {
     let chosen = desk.register.servers.filter { record in
       record.name.text.hasPrefix(filter.nameStart) && record.name.text > filter.after
         && filter.label.map { record.labels.value.contains($0) } ?? true
-        && filter.state.map { $0 == state(of: record) } ?? true && (!filter.oldKey || hasOldKey(record))
+        && filter.state.map { has($0, record) } ?? true && (!filter.oldKey || hasOldKey(record))
     }
     let page = Array(chosen.sorted { $0.name < $1.name }.prefix(filter.limit))
     return APIZonePage(
@@ -55,18 +58,22 @@ struct ZoneView: Sendable {
 
   func rows(_ records: [ServerRecord]) -> [APIZoneServer] {
     guard !records.isEmpty else { return [] }
-    let states = poolStates(of: Set(records.map(\.name)))
+    let entries: PoolEntries = PoolEntries(of: Set(records.map(\.name)), in: pools, status)
     return records.map { record in
       var row = APIZoneServer(
         name: record.name.text, labels: record.labels.value, state: state(of: record),
         joined: APITime(unixNanoseconds: record.joined))
-      let presence = desk.roster[record.serial]
+      let life: ServerLife? = desk.roster[record.serial]
       row.address = record.address.value?.description
-      row.heard = presence?.state == .heard
-      row.lastHeardMilliseconds = presence?.lastHeard.map { Double((now - $0).milliseconds) }
+      row.heard = life?.contact == .heard
+      (row.lost, row.gone) = (life?.isLost == true, life?.isGone == true)
+      row.lastHeardMilliseconds = life?.lastHeard.map { Double((now - $0).milliseconds) }
       row.version = record.facts.value.version
       row.oldKey = hasOldKey(record)
-      row.pools = states[record.name] ?? [:]
+      for entry in entries[record.name] {
+        row.pools[entry.name.pool] = entry.status.flatMap { APIServer.State(rawValue: $0.state.rawValue) }
+      }
+      row.down = Set(entries[record.name].filter(\.isDown).map(\.name.pool)).sorted()
       // The balancer follows the register a moment later.
       for pool in pools where row.pools[pool.name] == nil && row.address != nil {
         if let label = pool.labelled?.label, row.labels.contains(label) { row.pools[pool.name] = .starting }
@@ -75,28 +82,16 @@ struct ZoneView: Sendable {
     }
   }
 
-  private func poolStates(of names: Set<NodeName>) -> [NodeName: [String: APIServer.State]] {
-    var states: [NodeName: [String: APIServer.State]] = [:]
-    for pool in pools {
-      var owners: [String: NodeName] = [:]
-      for server in pool.servers {
-        if let member = server.member, names.contains(member) { owners[server.name] = member }
-      }
-      guard !owners.isEmpty else { continue }
-      for server in status?.pools.first(where: { $0.name == pool.name })?.servers ?? [] {
-        if let owner = owners[server.name] {
-          states[owner, default: [:]][pool.name] = APIServer.State(rawValue: server.state.rawValue)
-        }
-      }
-    }
-    return states
+  /// A row shows a drain as its state, but the server may be unreachable too.
+  private func has(_ wanted: APIZoneServer.State, _ record: ServerRecord) -> Bool {
+    wanted == .silent ? desk.roster[record.serial]?.isSilent == true : wanted == state(of: record)
   }
 
   private func hasOldKey(_ record: ServerRecord) -> Bool { !record.facts.value.keyIDs.contains(keyID) }
 
   private func state(of record: ServerRecord) -> APIZoneServer.State {
     if record.drain.value != nil { return drained.contains(record.name) ? .drained : .draining }
-    switch desk.roster[record.serial]?.state {
+    switch desk.roster[record.serial]?.contact {
     case .heard: return .alive
     case .awaited, nil: return .starting
     case .silent, .out: return .silent

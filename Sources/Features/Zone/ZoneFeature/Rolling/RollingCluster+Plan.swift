@@ -69,9 +69,16 @@ extension RollingCluster {
   /// Returns warnings.
   private func preflight(_ record: RollingRecord, _ control: any DrainControl) async throws -> [String] {
     let drains = allDrains
-    let free = record.targets.filter { drains[$0.name] == nil }
+    let roster: Roster = zone.desk.roster
+    let undrained: [RollingTarget] = record.targets.filter { drains[$0.name] == nil }
+    let lost: [RollingTarget] = undrained.filter { $0.serial.flatMap { roster[$0] }?.isAbsent == true }
+    let free: [RollingTarget] = undrained.filter { !lost.contains($0) }
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {
+      guard lost.isEmpty else {
+        throw Refusal(
+          .conflict, "no selected server can take its turn; unreachable and down: \(lost.map(\.name.text).shortList)")
+      }
       throw Refusal(
         .conflict, "all selected nodes are already drained: \(taken.shortList) (run `afloat undrain NODE` first)")
     }
@@ -98,6 +105,9 @@ extension RollingCluster {
       "\($0.name) is unreachable: if it is still running, it keeps sending clients to drained nodes"
     }
     if !taken.isEmpty { warnings.append("nodes drained by somebody else are skipped: \(taken.shortList)") }
+    if !lost.isEmpty {
+      warnings.append("servers that stay unreachable and down are skipped: \(lost.map(\.name.text).shortList)")
+    }
     if !silent.isEmpty {
       warnings.append("the run will stop at these nodes if they stay unreachable: \(silent.map(\.name.text).shortList)")
     }

@@ -47,6 +47,7 @@ extension RollingCluster {
     let isCore = plan.cluster.members.contains { $0.name == name }
     var sight = RollingSight()
     sight.hasLeft = target.serial == nil ? !isCore : isCore || zone.register[name]?.serial != target.serial
+    sight.life = target.serial.flatMap { zone.desk.roster[$0] }
     let life = life(of: target)
     (sight.heardAt, sight.boot) = (life?.heardAt, life?.boot)
     let progress = core.drainView.progress(of: name)

@@ -24,6 +24,7 @@ final class CoreLink: Sendable {
     var saved: ServerCredentials
     var core: [APIMembership.CoreMember]
     var hasDrain = false
+    var roles: [String: String] = [:]
     var calls: [Call] = []
     var warning: (words: String, until: Instant)?
     var diskFault: String?
@@ -64,9 +65,12 @@ final class CoreLink: Sendable {
   var ending: String? { shared.withLock { $0.ending } }
 
   var membership: APIMembership {
-    shared.withLock {
-      APIMembership(
-        cluster: $0.credentials.cluster, name: $0.credentials.name.text, labels: $0.credentials.labels, core: $0.core)
+    shared.withLock { shared in
+      var core: [APIMembership.CoreMember] = shared.core
+      for index in core.indices { core[index].role = shared.roles[core[index].name] }
+      return APIMembership(
+        cluster: shared.credentials.cluster, name: shared.credentials.name.text, labels: shared.credentials.labels,
+        core: core)
     }
   }
 
@@ -167,6 +171,7 @@ final class CoreLink: Sendable {
   func take(_ standing: ServerStanding) {
     shared.withLock {
       $0.hasDrain = standing.hasDrain
+      $0.roles = standing.roles ?? $0.roles
       $0.credentials.core = standing.core
       $0.credentials.labels = standing.labels
     }

@@ -44,7 +44,7 @@ actor ZoneMembership: AgentPart, DrainControl {
   private var link: CoreLink? { last?.ending == nil ? last : nil }
   var shown: APIMembership? { link?.membership }
 
-  func contribute(to sources: inout APISources) {
+  func contribute(to sources: inout APISources) async {
     sources.warn(.zoneWarning, .zone, (last?.warnings ?? []) + [fault].compactMap { $0 })
     sources.shown.membership = shown
     guard let membership = sources.shown.membership else {
@@ -64,6 +64,14 @@ actor ZoneMembership: AgentPart, DrainControl {
       Condition(
         .serverDrained, .node($0.node), "\($0.node) is \($0.phase == .drained ? "drained" : "being drained")"
       )
+    }
+    guard deaf.count < membership.core.count, let seen: APIZoneServer = try? await look().seen else { return }
+    // A member of an earlier release sends only the states.
+    let down: [String] = seen.down ?? seen.pools.filter { $0.value == .down }.keys.sorted()
+    sources.conditions += down.map {
+      Condition(
+        .serverDown, .server(membership.name, of: $0), "this server is down in pool \($0)",
+        remedy: "check its application; `afloat pools` on a core member shows the last health check")
     }
   }
 

@@ -1,0 +1,113 @@
+// One server's life cycle, as one core member knows it. Reachability, health and drains are separate facts, and the stages follow
+// from them. Only a report of the server's own agent leads back.
+//
+//   unreachable ──down──▶ lost ──undrained for `goneAfter`──▶ gone ──`forget_after`──▶ forgotten
+
+package import Primitives
+
+package struct ServerLife: Sendable {
+  package enum Contact: Sendable {
+    /// It has not been heard yet, and still has time to connect.
+    case awaited
+    case heard
+    case silent
+    /// It is silent, and pools without checks do without it.
+    case out
+  }
+
+  package enum Health: Equatable, Sendable {
+    case unknown
+    /// Some pool's check has passed at this time.
+    case passing(at: Instant)
+    /// It fails the checks of all its pools.
+    case failing
+    /// No pool checks it, and none sends it clients.
+    case unused
+  }
+
+  package private(set) var contact: Contact = .awaited
+  package private(set) var lastHeard: Instant?
+  /// It has been both unreachable and down. Its address may be another machine's now, so passing checks prove nothing.
+  package private(set) var isLost: Bool = false
+  /// It counts for no limit any more.
+  package private(set) var isGone: Bool = false
+  /// Since the last report, this member has been away or has failed to reach the server. So it may have missed a loss.
+  private(set) var isUnwatched: Bool = true
+  /// Its record has a drain, and is expected to return from it.
+  var isDrained: Bool = false
+  /// An operator has taken it out of a pool.
+  private var isTakenOut: Bool = false
+  /// Observed only while it is silent.
+  private var health: Health = .unknown
+  private var lastPass: Instant?
+  private var failingSince: Instant?
+  private var goneAt: Instant?
+  /// Its last report, or the time when this member learned of it.
+  private var since: Instant
+  private var deadline: Instant
+  /// The time at which it fell silent, in this life of the member.
+  private var fellAt: Instant?
+  /// Its silence, without the times at which the cause may have been here.
+  private var absence: TimeSpan = .zero
+
+  init(now: Instant) { (since, deadline) = (now, now + ZoneTiming.arrival) }
+
+  /// As this member has stored it.
+  init(isOut: Bool, isLost: Bool, now: Instant) {
+    self.init(now: now)
+    self.isLost = isLost
+    if isOut { (contact, deadline) = (.out, now) }
+  }
+
+  package var isSilent: Bool { contact == .silent || contact == .out }
+  /// Neither its agent nor its application gives a sign of life.
+  package var isAbsent: Bool { isSilent && (isLost || health == .unused) }
+  /// The last proof that its machine runs.
+  package var lastSign: Instant? { [lastHeard, lastPass].compactMap(\.self).max() }
+
+  /// Its application has outlived its agent, so the agent's return would not end an outage.
+  var hasServedAlone: Bool { lastPass.map { $0 > since + ZoneTiming.arrival } ?? false }
+
+  private var isAbandoned: Bool { isAbsent && !isDrained && !isTakenOut }
+
+  func isRecentLoss(now: Instant) -> Bool { fellAt.map { now < $0 + ZoneTiming.goneAfter } ?? false }
+  func isOverdue(by span: TimeSpan, now: Instant) -> Bool { contact == .silent && now >= deadline + span }
+  func hasExpired(after span: TimeSpan) -> Bool { isAbandoned && absence >= span }
+  func hasFailed(before moment: Instant) -> Bool { failingSince.map { $0 < moment } ?? false }
+
+  // MARK: Events
+
+  mutating func hear(now: Instant) {
+    let isDrained: Bool = isDrained
+    self = ServerLife(now: now)
+    (contact, lastHeard, deadline, self.isDrained) = (.heard, now, now + ZoneTiming.silence, isDrained)
+    isUnwatched = false
+  }
+
+  mutating func excuse(until: Instant) { (deadline, isUnwatched) = (max(deadline, until), true) }
+
+  /// True if it has just fallen silent.
+  mutating func checkDeadline(now: Instant) -> Bool {
+    guard !isSilent, now >= deadline else { return false }
+    (contact, fellAt) = (.silent, now)
+    return true
+  }
+
+  mutating func takeOut() { contact = .out }
+
+  mutating func observe(_ health: Health, isTakenOut: Bool, now: Instant) {
+    (self.health, self.isTakenOut) = (health, isTakenOut)
+    failingSince = health == .failing ? failingSince ?? now : nil
+    if health == .failing { isUnwatched = true }
+    if case .passing(let time) = health, !isLost { lastPass = time }
+  }
+
+  mutating func lose() { isLost = true }
+
+  /// `span` of its silence has been its own fault.
+  mutating func age(by span: TimeSpan, now: Instant) {
+    absence = absence + span
+    goneAt = isAbandoned ? goneAt ?? now + ZoneTiming.goneAfter : nil
+    isGone = goneAt.map { now >= $0 } ?? false
+  }
+}

@@ -1,0 +1,173 @@
+// The life cycle of servers at one member, and what a rolling run makes of it. The simulator covers several members together.
+
+import Intents
+import Primitives
+import Testing
+import Zone
+
+@Suite final class ServerLifeTests {
+  let zone: ZoneDeskTests
+  /// The applications that pass their checks.
+  var serving: Set<UInt8> = [1, 2, 3]
+
+  init() throws { zone = try ZoneDeskTests() }
+
+  func serial(_ server: UInt8) -> Serial { Serial(bytes: [server]) }
+  func life(_ server: UInt8) -> ServerLife? { zone.desk.roster[serial(server)] }
+  var lost: [UInt8] { [1, 2, 3].filter { life($0)?.isLost == true } }
+
+  func pass(_ seconds: Int, hearing servers: [UInt8], each: () -> Void = {}) {
+    for _ in 0..<seconds {
+      zone.pass(1, hearing: servers)
+      for server: UInt8 in 1...3 {
+        let hasAddress = zone.desk.register.records[serial(server)]?.address.value != nil
+        let health: ServerLife.Health =
+          !hasAddress ? .unused : serving.contains(server) ? .passing(at: zone.now) : .failing
+        _ = zone.desk.observe(serial(server), health, now: zone.now)
+      }
+      each()
+    }
+  }
+
+  func drain(_ server: UInt8, isLeaving: Bool = false, ends: Bool = false) {
+    var (record, intent) = (
+      zone.desk.register[zone.name(server)]!, DrainIntent(reason: "", sinceUnixNanoseconds: 0, by: "root")
+    )
+    intent.isLeaving = isLeaving
+    record.drain.set(ends ? nil : intent, WriteStamp(time: 9, author: zone.name(9)))
+    zone.desk.merge(RegisterPart(records: [record]), now: zone.now)
+  }
+
+  @Test(arguments: [[2, 3], [3], []] as [[UInt8]]) func `only its own agent brings a lost server back`(living: [UInt8])
+  {
+    serving = Set(living)
+    pass(4, hearing: living)
+    serving = [1, 2, 3]
+    pass(60, hearing: living)
+    #expect(lost == [1, 2, 3].filter { !living.contains($0) })
+    pass(1, hearing: [1, 2, 3])
+    #expect(lost.isEmpty && zone.desk.roster.verdicts == Roster.Verdicts())
+  }
+
+  @Test func `neither silence nor failed checks alone lose a server`() {
+    serving = [1, 3]
+    pass(100, hearing: [2, 3])
+    #expect(lost.isEmpty && zone.desk.counted.count == 3)
+    serving = [3]
+    pass(2, hearing: [2, 3])
+    #expect(lost == [1])
+  }
+
+  @Test(arguments: [[2, 3], []] as [[UInt8]]) func `an outage here costs no server its place`(agents: [UInt8]) {
+    pass(60, hearing: agents)
+    serving = []
+    pass(100, hearing: [])
+    // The checks of a server that is down come more slowly than the reports.
+    pass(5, hearing: agents)
+    serving = [1, 2, 3]
+    pass(60, hearing: agents)
+    #expect(lost.isEmpty)
+  }
+
+  @Test func `a loss outlasts a restart, and reaches only members that have not watched`() {
+    let before = zone.desk
+    serving = [2, 3]
+    pass(5, hearing: [2, 3])
+    let losses = zone.desk.roster.verdicts.lost
+    func restarted(_ verdicts: Roster.Verdicts) -> ZoneDesk {
+      ZoneDesk(
+        node: zone.name(8), register: before.register, verdicts: verdicts, reserved: before.reserved, now: zone.now)
+    }
+    #expect(restarted(zone.desk.roster.verdicts).roster[serial(1)]?.isLost == true)
+    var peer = restarted(Roster.Verdicts())
+    peer.adopt(losses: losses)
+    #expect(peer.roster.verdicts.lost == [serial(1)])
+    serving = [1, 2, 3]
+    pass(1, hearing: [1, 2, 3])
+    pass(3, hearing: [2, 3])
+    zone.desk.adopt(losses: losses)
+    #expect(lost.isEmpty)
+  }
+
+  @Test func `a lost server is gone after 30 s, unless a drain awaits its return`() {
+    drain(1)
+    drain(2, isLeaving: true)
+    serving = [3]
+    pass(30, hearing: [3])
+    #expect(zone.desk.counted.count == 3)
+    pass(5, hearing: [3])
+    #expect(Set(zone.desk.counted.map(\.name.text)) == ["s1", "s3"])
+    drain(1, ends: true)
+    pass(31, hearing: [3])
+    #expect(zone.desk.counted.map(\.name.text) == ["s3"])
+  }
+
+  @Test func `a mass loss delays expiry once, and a total outage stops it`() {
+    zone.desk.forgetAfter = .seconds(60)
+    serving = [3]
+    pass(80, hearing: [3])
+    #expect(zone.desk.expired.isEmpty)
+    pass(15, hearing: [3])
+    #expect(zone.desk.expired == [serial(1), serial(2)])
+    serving = []
+    pass(1_000, hearing: [])
+    #expect(zone.desk.expired == [serial(1), serial(2)])
+  }
+
+  @Test(arguments: [1, 4] as [UInt8]) func `an heir of the last servers gets the name only by expiry`(host: UInt8)
+    throws
+  {
+    func join() throws {
+      try zone.desk.join(
+        zone.name(1), serial: serial(7), by: Invitation(round: 2, end: 9, nonce: "", labels: []),
+        from: zone.address(host),
+        ServerFacts(version: "1", boot: "b", keyIDs: []), now: zone.now, unixNow: 2)
+    }
+    #expect(throws: Dismissal.nameTaken(zone.name(1))) { try join() }
+    zone.desk.forgetAfter = .seconds(60)
+    #expect(throws: Dismissal.nameNotExpired(zone.name(1))) { try join() }
+    #expect(zone.desk.register[zone.name(1)]?.address.value == zone.address(1))
+    // At the same address, the heir's application passes the checks from the start.
+    serving = host == 1 ? [1] : []
+    pass(50, hearing: []) { #expect(throws: Dismissal.nameNotExpired(zone.name(1))) { try join() } }
+    #expect(zone.desk.expired.isEmpty)
+    pass(50, hearing: []) { try? join() }
+    #expect(zone.desk.expired.contains(serial(1)))
+  }
+
+  // MARK: Rolling runs
+
+  /// Server `a` of the run is server 1 of the desk.
+  func proceed(_ world: inout RollingWorld, hearing servers: [UInt8], until isReached: (RollingWorld) -> Bool) {
+    for _ in 0..<100 where !isReached(world) {
+      pass(1, hearing: servers)
+      world.machines["a"]?.life = life(1)
+      for _ in 0..<10 where !isReached(world) { world.tick() }
+      world.now = zone.now
+    }
+    #expect(isReached(world))
+  }
+
+  @Test(arguments: [0, 5]) func `a run skips a server that was lost before its turn`(seconds: Int) throws {
+    var world = try RollingWorld()
+    world.maximumDraining = 1
+    serving = [2, 3]
+    pass(seconds, hearing: [2, 3])
+    world.now = zone.now
+    proceed(&world, hearing: [2, 3]) { !$0.run.state.isActive }
+    #expect(world.phases == [.skipped, .done, .done] && world.order == ["b", "c"] && world.drained.isEmpty)
+    #expect(world.run.record.targets[0].cause == "it was unreachable and down before its turn")
+  }
+
+  @Test(arguments: [false, true]) func `a skip ends the drain of a lost server only`(isLost: Bool) throws {
+    var world = try RollingWorld()
+    world.machines["a"]?.fault = "exit status 255"
+    proceed(&world, hearing: [1, 2, 3]) { $0.run.state == .stopped }
+    if isLost { serving = [2, 3] }
+    world.run.resume(skipping: true, now: world.now)
+    world.restart()
+    proceed(&world, hearing: isLost ? [2, 3] : [1, 2, 3]) { !$0.run.state.isActive }
+    #expect(world.phases == [.skipped, .done, .done] && world.drained == (isLost ? [] : ["a"]))
+    #expect(world.run.record.targets[0].cause == "exit status 255")
+  }
+}
