@@ -8,10 +8,12 @@ The servers have a network of their own, to which the switch routes, so the core
 neighbour entries are permanent, because all namespaces share the kernel's limit for other entries.
 """
 
+import copy
 import json
 import os
 import resource
 import subprocess
+import tempfile
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -27,6 +29,8 @@ APPLICATION_PORT = 8080
 MOST_SERVERS = 250
 SERVERS_PREFIX, SERVERS_PREFIX6 = "203.0.113", "2001:db8:1::"
 ROUTER = 254
+# Seconds. A join may wait for an old name.
+LONGEST_JOIN = 200
 QUICK_CHECK = "{http: /healthz, every: 500ms, timeout: 400ms, fast: 100ms, down: 500ms}"
 
 
@@ -108,8 +112,14 @@ class Server(Agent):
 
     def join(self, invitation: list[str], name: str | None = None) -> subprocess.CompletedProcess[str]:
         options = ["--node", name or self.name, "--state-dir", str(self.state), "--socket", self.socket]
-        done: subprocess.CompletedProcess[str] = self.afloat("join", *invitation, *options)
+        done: subprocess.CompletedProcess[str] = self.afloat("join", *invitation, *options, timeout=LONGEST_JOIN)
         return done
+
+    def terminate(self) -> None:
+        """The machine vanishes without a word, as when a cloud removes it."""
+        self.host.lan.silence(self.host)
+        self.kill()
+        self.application.stop()
 
 
 class Zone(Cluster):
@@ -209,6 +219,14 @@ class Zone(Cluster):
     def server(self, name: str | None = None) -> Server:
         """A new machine with a running application. It has not joined, and its agent does not run."""
         self.servers.append(Server(self.host(name)))
+        return self.servers[-1]
+
+    def heir(self, gone: Server, name: str) -> Server:
+        """A new machine with the address of a terminated one. Its application runs, and it has not joined."""
+        host = copy.copy(gone.host)
+        host.name, host.directory = name, tempfile.mkdtemp(prefix=f"{name}-", dir=self.lan.directory)
+        self.lan.restore(gone.host)
+        self.servers.append(Server(host))
         return self.servers[-1]
 
     def add(self, count: int, labels: Iterable[str] = ("app",)) -> list[Server]:

@@ -4,6 +4,7 @@ from collections.abc import Container, Sequence
 from fnmatch import fnmatchcase
 from random import Random
 
+from judge.autoscaling import AUTOSCALING
 from judge.faults import FAULTS
 from judge.harmless import HARMLESS
 from judge.links import LINK_ROWS
@@ -14,7 +15,7 @@ from judge.setups import SETUPS
 from judge.traits import Trait
 from runner.areas import UsageError
 
-ROWS: dict[str, Row] = {**FAULTS, **OPERATIONS, **HARMLESS}
+ROWS: dict[str, Row] = {**FAULTS, **OPERATIONS, **AUTOSCALING, **HARMLESS}
 CELLS = [f"{setup}/{name}/{target}" for name, row in ROWS.items() for setup, scene in SETUPS.items()
          for target in row.targets_in(scene.traits) if Trait.GUEST not in scene.traits or name in LINK_ROWS]
 MOST_STEPS = 100

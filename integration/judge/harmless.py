@@ -139,7 +139,7 @@ def step_clock(scene: Scene, node: Node) -> Iterator[bool]:
 HARMLESS: dict[str, Row] = {
     "ufw": Environment(firewalls.ufw),
     "firewalld": Environment(firewalls.firewalld),
-    "fw-tight": Environment(firewalls.only_clients, unless=Trait.SERVE_ALL | Trait.BGP),
+    "fw-tight": Environment(firewalls.only_clients, unless=Trait.SERVE_ALL | Trait.BGP | Trait.JOINED),
     "no-ping": Environment(partial(limit_pings, match="", expected=range(1))),
     "slow-ping": Environment(partial(limit_pings, match="limit rate over 1/second burst 2 packets", expected=range(1, 10))),
     "no-gateway": Environment(remove_gateway, unless=ROUTED),

@@ -142,8 +142,12 @@ class Scene:
         self.cluster: Any = self.make_cluster()
         self.nodes = self.cluster.agents
         self.cluster.start()
+        self.fill_pool()
         wait_until(self.is_ok, 60, "the status OK before the event", every=0.5)
         self.move_to(self.nodes[0])
+
+    def fill_pool(self) -> None:
+        """The file lists the servers already."""
 
     def move_to(self, node: Node) -> None:
         wait_until(lambda: self.holders() == [node] or not node.afloat("move", self.movable, node.name).returncode, 20,

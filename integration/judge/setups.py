@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from judge import links, names, web
+from judge.autoscaling import Joined
 from judge.network import ip
 from judge.peer import Peer
 from judge.scene import NETWORKS, Node, Scene
@@ -265,6 +266,6 @@ class Older(Mixed):
 SETUPS: dict[str, type[Scene]] = {
     "two": Two, "three": Three, "unicast": Unicast, "quorum": Quorum, "twonet": TwoNetworks, "dual": DualStack, "plain": Plain,
     "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "members": DirectMembers, "outside": DirectNameServers,
-    "fast": Fast, "service": Service, "cloud": Cloud, "mixed": Mixed, "older": Older, "peer": Peer,
+    "fast": Fast, "service": Service, "cloud": Cloud, "joined": Joined, "mixed": Mixed, "older": Older, "peer": Peer,
     "bond": links.Bond, "vlan": links.VLAN,
 }

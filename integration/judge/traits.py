@@ -17,6 +17,8 @@ class Trait(Flag):
     SECOND_NETWORK = auto()
     BGP = auto()
     CLOUD = auto()
+    # The servers have joined the zone, and the pool takes them by label.
+    JOINED = auto()
     BOND = auto()
     # The lab runs under QEMU, and only if a pattern names the set-up.
     GUEST = auto()

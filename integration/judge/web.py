@@ -20,8 +20,9 @@ class Server(socketserver.ThreadingTCPServer):
     daemon_threads, request_queue_size = True, 128
 
 
-def serve(host: Host, downloads_end: threading.Event, is_active: Callable[[], bool] = lambda: True) -> None:
-    """Serves port 80 from threads of this process. `/slow` trickles until `downloads_end` is set."""
+def serve(host: Host, downloads_end: threading.Event, is_active: Callable[[], bool] = lambda: True,
+          is_foreign: Callable[[], bool] = lambda: False) -> None:
+    """Serves port 80 from threads of this process. `/slow` trickles until `downloads_end` is set. A foreign site has only `/`."""
     class Handler(socketserver.StreamRequestHandler):
         disable_nagle_algorithm = True
 
@@ -31,7 +32,8 @@ def serve(host: Host, downloads_end: threading.Event, is_active: Callable[[], bo
                     body = BODIES[path := self.rfile.readline().decode("latin-1").split()[1]]
                     while self.rfile.readline().strip():
                         pass
-                    self.wfile.write(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n" % (200 if is_active() else 503, len(body)))
+                    status = 404 if is_foreign() and path != "/" else 200 if is_active() else 503
+                    self.wfile.write(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n" % (status, len(body)))
                     while path == "/slow" and not downloads_end.wait(0.1):
                         body = body[self.wfile.write(body[:10]):]
                     self.wfile.write(body)
