@@ -144,11 +144,13 @@ extension NodeCore {
   ) {
     for position in 0..<datagram.releases.count {
       let notice = datagram.releases[position]
-      guard let slot = vipSlots.slot(of: notice.vip),
+      guard let slot = vipSlots.slot(of: notice.vip) else { continue }
+      let wasAwaited: Bool = candidacies[VIPIndex(slot), sender].endedBySilence
+      guard
         candidacies.release(
           VIPIndex(slot), by: sender, serial: notice.serial, in: datagram.header.sequence, at: receivedAt)
       else { continue }
-      _ = stopAwaiting(slot, sender)
+      if wasAwaited { _ = stopAwaiting(slot, sender) }
       if vips[slot].isClaimed {
         if notice.keepsConnections, notice.cause == .unsaid, notice.successor == members[selfIndex].nameHash {
           resumeChain(VIPIndex(slot), at: sender, effects: &effects)
@@ -220,7 +222,7 @@ extension NodeCore {
       }
       let held = candidacies[vip, sender].position == .holder
       let before = candidacies[vip, sender].holderHeard
-      let isAwaited = stopAwaiting(slot, sender)
+      let isAwaited = candidacies[vip, sender].endedBySilence && stopAwaiting(slot, sender)
       let serial = position < datagram.kept.count ? datagram.kept[position].value : 0
       let changesChain = noteKept(report.relays ? serial : nil, forwards: report.forwards, of: vip, at: sender)
       candidacies.note(
@@ -377,7 +379,7 @@ extension NodeCore {
   /// True if nothing was decided about the VIP until the member tells of it, and no other is waited for.
   private mutating func stopAwaiting(_ slot: Int, _ member: MemberIndex) -> Bool {
     let vip = VIPIndex(slot)
-    guard candidacies[vip, member].endedBySilence, vips[slot].unheardUntil != nil else { return false }
+    guard vips[slot].unheardUntil != nil else { return false }
     for other in 0..<memberCount
     where MemberIndex(other) != member && candidacies[vip, MemberIndex(other)].endedBySilence {
       if members.isAlive(MemberIndex(other)) { return false }

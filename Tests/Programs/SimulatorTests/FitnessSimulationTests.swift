@@ -1,5 +1,6 @@
 // The simulation of partial faults finds the mistakes that are planted into it.
 
+import Primitives
 import Simulator
 import Testing
 
@@ -7,6 +8,12 @@ import Testing
   @Test(arguments: FitnessFault.allCases) func `finds a planted fault`(_ fault: FitnessFault) throws {
     let seed = try #require((UInt64(1)...200).first { FitnessSimulation.run(seed: $0, fault: fault).violation != nil })
     #expect(FitnessSimulation.run(seed: seed).violation == nil)
+  }
+
+  @Test func `a release ends the wait for a holder that was believed dead`() {
+    var setup = SimulationSetup(seed: 4_992, length: .seconds(2))
+    (setup.isGraded, setup.faults) = (true, 10)
+    #expect(Simulation.run(setup).violation == nil)
   }
 
   /// In 107 and 506 the holder beats all standbys, and in 3368 a remembered fault expires during the failover.

@@ -3,7 +3,6 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
-internal import Intents
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -18,8 +17,6 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     case serverReports([NodeReport])
     /// Repeated while the sender has given up on every server.
     case noServerHeard
-    /// New losses, or all of them for a member that has just connected.
-    case lostServers([Serial])
   }
 
   enum Command: Codable, Sendable {
@@ -28,7 +25,6 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
   }
 
   private static let deafnessInterval = TimeSpan.seconds(2)
-  private static let lossesPerMessage: Int = 128
 
   let cluster: Cluster
   let zone: ZoneKeeper
@@ -118,18 +114,10 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     for piece in part.pieces { peers.send(Message.zone(piece), to: peer) }
   }
 
-  private func send(losses: [Serial], to peer: NodeName?) {
-    for start in stride(from: 0, to: losses.count, by: Self.lossesPerMessage) {
-      peers.send(Message.lostServers(Array(losses[start...].prefix(Self.lossesPerMessage))), to: peer)
-    }
-  }
-
   func receive(_ event: PeerEvent) {
     let peer = event.peer
     switch event.kind {
-    case .connected:
-      repairs.withLock { $0.connected(peer) }
-      send(losses: zone.desk.roster.verdicts.lost.sorted(), to: peer)
+    case .connected: repairs.withLock { $0.connected(peer) }
     case .report(let report):
       guard let digest = report.zoneDigest else { return }
       let register = zone.register
@@ -140,11 +128,10 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
       switch event.message(Message.self) {
       case .zone(let part): zone.merge(part)
       case .serverReports(let reports): receive(serverReports: reports, from: peer)
-      case .lostServers(let losses): zone.withDesk { $0.adopt(losses: losses) }
       case .noServerHeard:
         // Otherwise the servers are down, and their return must not look like the peer's fault.
         let desk = zone.desk
-        guard desk.register.servers.contains(where: { desk.roster[$0.serial]?.contact == .heard }) else { return }
+        guard desk.register.servers.contains(where: { desk.roster[$0.serial]?.state == .heard }) else { return }
         deafUntil.withLock { $0[peer] = Clock.monotonic + Self.deafnessInterval * 2 }
       case nil: break
       }
@@ -168,7 +155,6 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     let digest = zone.register.digest
     step.report.zoneDigest = digest
     tellOfDeafness(now: step.now)
-    observeSilentServers(step.intents)
     guard zone.isCatchingUp.load(ordering: .relaxed) else { return }
     let others = freshReports.filter { $0.key != plan.node }.values
     let isAgreed =
@@ -176,26 +162,14 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     if isAgreed || step.now >= catchUpDeadline { zone.isCatchingUp.store(false, ordering: .relaxed) }
   }
 
-  private func observeSilentServers(_ intents: Intents) {
-    let silent: [ServerRecord] = zone.withDesk { desk in desk.roster.silent.compactMap { desk.register.records[$0] } }
-    guard !silent.isEmpty else { return }
-    let entries: PoolEntries = PoolEntries(
-      of: Set(silent.map(\.name)), in: plan.balancer?.pools ?? [], controls.view.balancer)
-    let (ordered, now) = (intents.servers, Clock.monotonic)
-    let lost: [ServerRecord] = zone.withDesk { desk in
-      silent.filter { record in
-        let isTakenOut: Bool = entries[record.name].contains { ordered[$0.name] ?? .ready != .ready }
-        return desk.observe(record.serial, entries.health(of: record.name), isTakenOut: isTakenOut, now: now)
-      }
-    }
-    send(losses: lost.map(\.serial), to: nil)
-  }
-
   private func tellOfDeafness(now: Instant) {
     guard nextDeafnessCheck.withLock({ now >= $0 }), hasServers else { return }
     nextDeafnessCheck.withLock { $0 = now + Self.deafnessInterval }
     let desk = zone.desk
-    let isDeaf = desk.roster.silent.count == desk.register.count
+    let isDeaf = desk.register.servers.allSatisfy {
+      let state = desk.roster[$0.serial]?.state
+      return state == .silent || state == .out
+    }
     if wasDeaf.exchange(isDeaf, ordering: .relaxed), isDeaf { peers.send(Message.noServerHeard, to: nil) }
   }
 

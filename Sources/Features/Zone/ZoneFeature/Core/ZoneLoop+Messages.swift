@@ -95,10 +95,7 @@ extension ZoneLoop {
   }
 
   func dismiss(_ line: ServerLine, _ why: Dismissal) {
-    send(
-      .dismissed(
-        words: why.description, isFinal: why == .forgotten, isTemporary: why.isTemporary,
-        asksOthers: why.concernsAll ? true : nil), on: line)
+    send(.dismissed(words: why.description, isFinal: why == .forgotten, isTemporary: why.isTemporary), on: line)
   }
 
   func send(_ message: CoreMessage, on line: ServerLine) {

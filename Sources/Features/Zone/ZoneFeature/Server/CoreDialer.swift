@@ -169,7 +169,7 @@ final class CoreDialer {
     case .answer(let id, let answer): line.requests.removeValue(forKey: id)?.yield((line.core, answer))
     case .warning(let words): link.warn(words)
     case .reboot: link.reboot(for: line.core.name)
-    case .dismissed(let words, let isFinal, _, _):
+    case .dismissed(let words, let isFinal, _):
       if isFinal { link.take(dismissal: words) }
       close(line, words)
     case .welcome: break

@@ -43,11 +43,11 @@ enum ZoneJoin {
         mayChange = mayChange || !(error is Rejected)
         continue
       }
-      if case .dismissed(let words, let isFinal, let isTemporary, let asksOthers) = answer {
+      if case .dismissed(let words, let isFinal, let isTemporary) = answer {
         mayChange = mayChange || isTemporary == true
         faults.append((words, endpoint))
         // One member that reaches a server is enough to keep its name, although the next may not reach it.
-        if isTemporary == true, asksOthers != true { break }
+        if isTemporary == true { break }
         // An earlier, unfinished join with this claim was forgotten since.
         guard isFinal else { continue }
         try Files.remove(claimPath(order.stateDirectory))
