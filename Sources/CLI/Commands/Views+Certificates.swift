@@ -29,7 +29,7 @@ extension Views {
         notes += Words.printable("\(row.acmeName == nil ? "warning" : names(of: row)): \(note)") + "\n"
       }
     }
-    var text = table.fitted(to: width, dispensable: ["KEY", "FILE", "ISSUER"]).text(style)
+    var text = table.text(style)
     if shown.count < rows.count {
       let counts = Dictionary(
         rows.map { ($0.state == .ending ? "expiring" : $0.state.rawValue, 1) }, uniquingKeysWith: +)

@@ -47,7 +47,7 @@ def test_an_outage_of_the_members_costs_no_server_without_an_agent_its_place(zon
     servers = zone.add(2)
     for server in servers:
         server.kill()
-    time.sleep(11)
+    time.sleep(6)
     for server in servers:
         zone.lan.silence(server.host)
     wait_until(lambda: all(row["down"] for agent in zone.agents for row in zone.rows(agent).values()), 20, "servers that are down")
@@ -86,6 +86,16 @@ def test_many_servers_leave_at_once_without_a_failed_request(zone):
         seen = traffic.stop()
     assert seen["requests"] > 0 and seen["failed"] == 0, seen
     assert set(zone.rows()) == {last.name}
+
+
+def test_a_leave_goes_before_the_next_server_of_a_run(zone):
+    *targets, leaving = zone.add(4)
+    n1 = zone["n1"]
+    succeeded(n1.afloat("rolling", "--node", *(one.name for one in targets), "--detach", "--", "sleep", "2"))
+    wait_until(lambda: ask(n1, "drains"), 20, "the run's first drain")
+    succeeded(leaving.afloat("leave"))
+    assert ask(n1, "rolling")["done"] < len(targets)
+    assert "3 of 3 done" in succeeded(n1.afloat("rolling"))
 
 
 def test_a_run_skips_an_earlier_loss_and_can_skip_one_during_its_turn(zone):

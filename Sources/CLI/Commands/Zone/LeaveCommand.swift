@@ -49,12 +49,14 @@ struct LeaveCommand: ParsableCommand {
   private func drain() throws {
     let client = connection.client(timeout: .seconds(30))
     // Other nodes refuse this question, so a core member is never drained by mistake.
-    _ = try client.ask(Endpoints.membership)
+    let hasCore: Bool = try client.get(Endpoints.membership).core.contains { $0.fault == nil }
     let answer: APIDrainAnswer
     do {
       var request = APIDrainRequest(reason: "it leaves the zone", by: Operator.name)
       request.leaving = true
-      answer = try DrainCommand.ask(request, connection, within: try Quantities.waitingTime(wait, of: "--wait")).value()
+      answer = try DrainCommand.ask(
+        request, connection, within: hasCore ? try Quantities.waitingTime(wait, of: "--wait") : .zero
+      ).value()
     } catch let failure as CommandFailure {
       let remedy =
         failure.exitStatus == DrainCommand.Exit.refused

@@ -23,9 +23,6 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     }
   }
 
-  /// The machine is to ask the other members too, since its attempts show them that servers can reach them.
-  package var concernsAll: Bool { if case .nameNotExpired = self { true } else { false } }
-
   package var description: String {
     switch self {
     case .invitationOver: "the invitation has expired (run `afloat invite` on a core member for a new one)"

@@ -2,7 +2,7 @@
 // server's: not after this member stood still, not while it hears no server, and not just after most have fallen silent together.
 
 internal import Intents
-internal import Primitives
+package import Primitives
 
 package struct Roster: Sendable {
   /// The verdicts that outlast a restart, so that no client goes to a server that is long dead.
@@ -27,6 +27,8 @@ package struct Roster: Sendable {
   private var doubtUntil: Instant
   /// The last time at which some server's machine reached this member, and the time since which that has had no gap.
   private var contact: (last: Instant, since: Instant)
+  /// The last time at which another member reported such a contact.
+  private var contactElsewhere: Instant?
   package private(set) var verdicts: Verdicts { didSet { revision += 1 } }
   /// Rises when `verdicts` change.
   package private(set) var revision: UInt64 = 0
@@ -45,6 +47,9 @@ package struct Roster: Sendable {
 
   /// Only these need `observe`.
   package var silent: [Serial] { servers.compactMap { $1.isSilent ? $0 : nil } }
+
+  /// The servers' silence may be an outage of this member, or the end of one.
+  package func isInDoubt(now: Instant) -> Bool { now < doubtUntil || now - contact.last > Self.together }
 
   func expired(after span: TimeSpan) -> [Serial] { servers.filter { $1.hasExpired(after: span) }.keys.sorted() }
 
@@ -78,19 +83,48 @@ package struct Roster: Sendable {
 
   /// An outage here fails all checks too. It would cost a server that runs without its agent its place for good, so the loss of such
   /// a server needs a witness.
-  /// - Returns: true for a new loss.
-  mutating func observe(_ serial: Serial, _ health: ServerLife.Health, isTakenOut: Bool, now: Instant) -> Bool {
-    guard var life: ServerLife = servers[serial], life.isSilent else { return false }
+  mutating func observe(_ serial: Serial, _ health: ServerLife.Health, isTakenOut: Bool, now: Instant) {
+    guard var life: ServerLife = servers[serial], life.isSilent else { return }
     life.observe(health, isTakenOut: isTakenOut, now: now)
     servers[serial] = life
-    let hasWitness: Bool = life.hasFailed(before: contact.last) && now - contact.since >= Self.recovery
-    guard health == .failing, !life.isLost, !life.hasServedAlone || hasWitness else { return false }
-    lose(serial)
-    return true
+    let hasWitness: Bool = isWitness(now: now) && life.hasFailed(before: contact.last)
+    if health == .failing, !life.hasServedAlone || hasWitness { lose(serial, now: now) }
   }
 
-  /// Another member's link to the server may be at fault, so its word counts only where this member has not watched by itself.
-  mutating func adoptLoss(of serial: Serial) { if servers[serial]?.isUnwatched == true { lose(serial) } }
+  // MARK: Other members
+
+  /// Call at the interval `ZoneTiming.silenceReport`, and when a member connects.
+  package func reports(now: Instant) -> [SilenceReport] {
+    let all: [Serial] = verdicts.lost.union(silent).sorted()
+    return stride(from: 0, to: all.count, by: SilenceReport.maximumServerCount).map { start in
+      let some: [Serial] = Array(all[start...].prefix(SilenceReport.maximumServerCount))
+      return SilenceReport(
+        silent: some, lost: some.filter(verdicts.lost.contains), hasContact: isRecent(contact.last, now: now),
+        isWitness: isWitness(now: now))
+    }
+  }
+
+  /// Returns the servers that this member hears. A member in an outage of its own overrules no member that has watched.
+  mutating func take(_ report: SilenceReport, now: Instant) -> [Serial] {
+    if report.hasContact { contactElsewhere = now }
+    for serial in report.lost where report.isWitness || servers[serial]?.lastHeard == nil { lose(serial, now: now) }
+    return report.silent.filter { servers[$0]?.lastHeard.map { now - $0 < ZoneTiming.recentReport } ?? false }
+  }
+
+  mutating func vouch(for serial: Serial, now: Instant) {
+    servers[serial]?.vouch(now: now)
+    if verdicts.lost.contains(serial) { verdicts.lost.remove(serial) }
+  }
+
+  private func isWitness(now: Instant) -> Bool {
+    now - contact.last <= ZoneTiming.silence && now - contact.since >= Self.recovery
+  }
+
+  private func isRecent(_ contact: Instant?, now: Instant) -> Bool {
+    contact.map { now - $0 <= ZoneTiming.connectionSilence } ?? false
+  }
+
+  // MARK: Time
 
   /// Returns the servers that have just fallen silent.
   mutating func sweep(now: Instant) -> [Serial] {
@@ -112,9 +146,10 @@ package struct Roster: Sendable {
       }
     }
     let reachableCount: Int = servers.count - silent.count
-    let hearsNobody: Bool = now - contact.last > ZoneTiming.connectionSilence
+    let hearsNobody: Bool = !isRecent(contact.last, now: now)
     mostAreSilent = recentInCount > reachableCount || hearsNobody && inCount > 0
     if mostAreSilent { doubtUntil = now + Self.recovery }
+    let isCoreCutOff: Bool = hearsNobody && !isRecent(contactElsewhere, now: now)
     // One unreachable server beside a reachable one is no outage.
     let isOutage: Bool = recentCount >= reachableCount && (recentCount, reachableCount) != (1, 1)
     for serial in silent {
@@ -123,16 +158,15 @@ package struct Roster: Sendable {
         life.takeOut()
         verdicts.out.insert(serial)
       }
-      let isExcused: Bool = hearsNobody || isOutage && life.isRecentLoss(now: now)
+      let isExcused: Bool = isCoreCutOff || isOutage && life.isRecentLoss(now: now)
       life.age(by: isExcused ? .zero : min(pause, Self.lateness), now: now)
       servers[serial] = life
     }
     return fallen.sorted()
   }
 
-  private mutating func lose(_ serial: Serial) {
-    servers[serial]?.lose()
-    verdicts.lost.insert(serial)
+  mutating func lose(_ serial: Serial, now: Instant) {
+    if servers[serial]?.lose(now: now) == true { verdicts.lost.insert(serial) }
   }
 
   private mutating func forgetVerdicts(on serial: Serial) {

@@ -1,7 +1,7 @@
 // One server's life cycle, as one core member knows it. Reachability, health and drains are separate facts, and the stages follow
-// from them. Only a report of the server's own agent leads back.
+// from them. Only a report of the server's own agent, to any member, leads back.
 //
-//   unreachable ──down──▶ lost ──undrained for `goneAfter`──▶ gone ──`forget_after`──▶ forgotten
+//   unreachable ──down──▶ lost ──undrained for `goneAfter`──▶ gone; undrained for `forget_after`: forgotten
 
 package import Primitives
 
@@ -31,8 +31,6 @@ package struct ServerLife: Sendable {
   package private(set) var isLost: Bool = false
   /// It counts for no limit any more.
   package private(set) var isGone: Bool = false
-  /// Since the last report, this member has been away or has failed to reach the server. So it may have missed a loss.
-  private(set) var isUnwatched: Bool = true
   /// Its record has a drain, and is expected to return from it.
   var isDrained: Bool = false
   /// An operator has taken it out of a pool.
@@ -47,7 +45,9 @@ package struct ServerLife: Sendable {
   private var deadline: Instant
   /// The time at which it fell silent, in this life of the member.
   private var fellAt: Instant?
-  /// Its silence, without the times at which the cause may have been here.
+  /// The last time at which another member said that it hears the agent.
+  private var vouchedAt: Instant?
+  /// The time for which it has been absent and undrained, without the times at which the cause may have been here.
   private var absence: TimeSpan = .zero
 
   init(now: Instant) { (since, deadline) = (now, now + ZoneTiming.arrival) }
@@ -61,12 +61,15 @@ package struct ServerLife: Sendable {
 
   package var isSilent: Bool { contact == .silent || contact == .out }
   /// Neither its agent nor its application gives a sign of life.
-  package var isAbsent: Bool { isSilent && (isLost || health == .unused) }
-  /// The last proof that its machine runs.
-  package var lastSign: Instant? { [lastHeard, lastPass].compactMap(\.self).max() }
+  var isAbsent: Bool { isSilent && (isLost || health == .unused) }
+
+  /// False while its machine may have ended before that moment. Without checks there is no such evidence to wait for.
+  func hasRun(since moment: Instant) -> Bool {
+    isSilent && health == .unused && !isLost || [lastHeard, lastPass].contains { $0 ?? moment > moment }
+  }
 
   /// Its application has outlived its agent, so the agent's return would not end an outage.
-  var hasServedAlone: Bool { lastPass.map { $0 > since + ZoneTiming.arrival } ?? false }
+  var hasServedAlone: Bool { lastPass.map { $0 > since + ZoneTiming.silence } ?? false }
 
   private var isAbandoned: Bool { isAbsent && !isDrained && !isTakenOut }
 
@@ -81,10 +84,9 @@ package struct ServerLife: Sendable {
     let isDrained: Bool = isDrained
     self = ServerLife(now: now)
     (contact, lastHeard, deadline, self.isDrained) = (.heard, now, now + ZoneTiming.silence, isDrained)
-    isUnwatched = false
   }
 
-  mutating func excuse(until: Instant) { (deadline, isUnwatched) = (max(deadline, until), true) }
+  mutating func excuse(until: Instant) { deadline = max(deadline, until) }
 
   /// True if it has just fallen silent.
   mutating func checkDeadline(now: Instant) -> Bool {
@@ -98,15 +100,23 @@ package struct ServerLife: Sendable {
   mutating func observe(_ health: Health, isTakenOut: Bool, now: Instant) {
     (self.health, self.isTakenOut) = (health, isTakenOut)
     failingSince = health == .failing ? failingSince ?? now : nil
-    if health == .failing { isUnwatched = true }
     if case .passing(let time) = health, !isLost { lastPass = time }
   }
 
-  mutating func lose() { isLost = true }
+  /// False if it is lost already, or if its agent is known to run.
+  mutating func lose(now: Instant) -> Bool {
+    guard !isLost, contact != .heard, vouchedAt.map({ now - $0 > ZoneTiming.silenceReport * 2 }) ?? true else {
+      return false
+    }
+    isLost = true
+    return true
+  }
+
+  mutating func vouch(now: Instant) { (isLost, vouchedAt, absence, goneAt) = (false, now, .zero, nil) }
 
   /// `span` of its silence has been its own fault.
   mutating func age(by span: TimeSpan, now: Instant) {
-    absence = absence + span
+    absence = isAbandoned ? absence + span : .zero
     goneAt = isAbandoned ? goneAt ?? now + ZoneTiming.goneAfter : nil
     isGone = goneAt.map { now >= $0 } ?? false
   }

@@ -91,6 +91,7 @@ package struct ZoneDesk: Sendable {
       guard let record = register[name] else { continue }
       if roster[record.serial] == nil { effects.append(.event(.joined, name)) }
       roster.follow(record, now: now)
+      if roster[record.serial]?.contact != .heard { loseFormerOwners(of: record.address.value, now: now) }
       noteVeto(in: record, now: now)
       guard let line = lines[record.serial] else { continue }
       if line.address == record.address.value {
@@ -98,6 +99,17 @@ package struct ZoneDesk: Sendable {
       } else {
         contest(record, for: line, now: now)
       }
+    }
+  }
+
+  /// Two sides of a partition may have given an address to two names. The earlier one must not get it back when the later one ends.
+  private mutating func loseFormerOwners(of address: IPAddress?, now: Instant) {
+    guard let address else { return }
+    let owners: [ServerRecord] = register.records.values.filter {
+      $0.address.value == address && register.counts($0.serial)
+    }
+    for owner in owners.sorted(by: { ($0.address.stamp, $0.name) < ($1.address.stamp, $1.name) }).dropLast() {
+      roster.lose(owner.serial, now: now)
     }
   }
 
@@ -215,9 +227,9 @@ package struct ZoneDesk: Sendable {
   {
     guard forgetAfter != nil else { return .nameTaken(holder.name) }
     roster.noteContact(now: now)
-    // The new machine's application would pass the checks of its predecessor, and keep that record alive.
-    if holder.address.value == address, let heirless = try? vacating(address, WriteStamp(time: unixNow, author: node)) {
-      write(heirless, now: now)
+    // The new machine's application would pass the checks of its address's last owner, and keep that record alive.
+    if let owners = try? vacating(address, WriteStamp(time: unixNow, author: node)), !owners.isEmpty {
+      write(owners, now: now)
     }
     return .nameNotExpired(holder.name)
   }
@@ -278,15 +290,17 @@ package struct ZoneDesk: Sendable {
   }
 
   /// Call often for each server of `roster.silent`. `isTakenOut`: an operator has set it to `drain` or `maint` in a pool.
-  /// - Returns: true for a new loss, of which the other members are to hear.
-  package mutating func observe(_ serial: Serial, _ health: ServerLife.Health, isTakenOut: Bool = false, now: Instant)
-    -> Bool
-  {
+  package mutating func observe(_ serial: Serial, _ health: ServerLife.Health, isTakenOut: Bool = false, now: Instant) {
     roster.observe(serial, health, isTakenOut: isTakenOut, now: now)
   }
 
-  /// Takes another member's losses.
-  package mutating func adopt(losses: some Sequence<Serial>) { for serial in losses { roster.adoptLoss(of: serial) } }
+  /// Takes one of another member's `roster.reports`. That member is to `vouch` for the result.
+  package mutating func take(_ report: SilenceReport, now: Instant) -> [Serial] { roster.take(report, now: now) }
+
+  /// Another member hears the agents of these servers.
+  package mutating func vouch(for serials: [Serial], now: Instant) {
+    for serial in serials { roster.vouch(for: serial, now: now) }
+  }
 
   /// This member has closed lines for a reason of its own.
   package mutating func awaitAll(now: Instant) { roster.excuse(until: now + ZoneTiming.arrival) }

@@ -20,6 +20,8 @@ package enum ZoneTiming {
   package static let dialSpread = TimeSpan.seconds(2)
   /// The time that a server has to connect after a core member's start, or after its own join.
   package static let arrival = greeting + dialSpread + report
+  /// A member tells the others of its silent servers at this interval.
+  package static let silenceReport: TimeSpan = .seconds(2)
   /// A server is gone once it has been undrained, unreachable and down for this long. Until then, its loss is recent.
   package static let goneAfter: TimeSpan = .seconds(30)
   /// A known copy of a machine takes the original's place only after the original has been silent for this long.

@@ -20,7 +20,8 @@ package enum ZoneFeature: JoiningFeature {
         ZoneOrders(core), RollingKeeper(RollingCluster(core: core), directory: context.stateDirectory)
       )
       return [
-        core, orders, rolling, ServerExpiry(orders, board: context.board), HealthyDrains(core: core),
+        core, SilenceWatch(core: core), orders, rolling, ServerExpiry(orders, board: context.board),
+        HealthyDrains(core: core),
         ZoneRoutes.core(orders, rolling),
       ]
     }

@@ -56,8 +56,8 @@ enum CoreMessage: Codable, Sendable {
   case answer(id: UInt64, answer: CoreAnswer)
   case warning(words: String)
   case reboot
-  /// The last message. `isFinal`: the key will never work again. `asksOthers`: a temporary refusal does not end the attempt.
-  case dismissed(words: String, isFinal: Bool, isTemporary: Bool? = nil, asksOthers: Bool? = nil)
+  /// The last message. `isFinal`: the key will never work again.
+  case dismissed(words: String, isFinal: Bool, isTemporary: Bool? = nil)
 }
 
 enum CoreAnswer: Codable, Sendable {

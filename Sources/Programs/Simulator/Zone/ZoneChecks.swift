@@ -10,22 +10,21 @@ final class ZoneChecks {
   }
 
   private static let failuresForDown: Int = 3
-  /// A member connects to its peers within this time after its start.
+  /// A member connects to its peers within this time after its return.
   private static let startTime: TimeSpan = .seconds(2)
 
   var occupants: [IPAddress: Occupant] = [:]
   /// These may have been lost with good reason.
   var rebooted: Set<Serial> = []
+  /// The end of each member's last absence.
+  var returns: [Int: Instant] = [:]
   private unowned let world: ZoneSimulation
   private var failures: [[Serial: Int]]
-  private var excusedUntil: [Int: Instant] = [:]
 
   init(_ world: ZoneSimulation) {
     self.world = world
     failures = world.members.map { _ in [:] }
   }
-
-  func excuse(_ member: ZoneMember, for span: TimeSpan) { excusedUntil[member.index] = world.now + span }
 
   func run() {
     for member in world.members where member.isAwake {
@@ -56,13 +55,14 @@ final class ZoneChecks {
       ? .unused : passes ? .passing(at: world.now) : count >= Self.failuresForDown ? .failing : .unknown
     if world.fault != .trustsAddresses { member.observe(record.serial, health) }
     let isLost: Bool = member.desk.roster[record.serial]?.isLost == true
+    let back: Instant = returns[member.index] ?? member.punctualSince
     switch occupant {
-    case .stranger where passes && world.now >= member.punctualSince + Self.startTime:
+    case .stranger where passes && world.now >= back + Self.startTime:
       world.require(
         isLost, "STRANGER: \(member.name) sends clients to the address of \(record.name)")
     case .server(let server) where server.serial == record.serial && server.hasPower && isLost:
       world.require(
-        rebooted.contains(server.serial) || world.now < excusedUntil[member.index] ?? world.now,
+        rebooted.contains(server.serial) || world.now < back + ZoneSimulation.calm,
         "SERVING: \(member.name) takes the serving \(record.name) for lost")
     default: break
     }

@@ -14,6 +14,7 @@ internal import Zone
 final class ZoneFleet {
   static let forgetAfter: TimeSpan = .seconds(40)
   private static let busyTime: TimeSpan = .seconds(60)
+  private static let longestTrouble: TimeSpan = .seconds(20)
   private static let longestEnd: Int = 600
   private static let drainPercent: Int = 20
   /// A member has noticed a termination within this time.
@@ -88,9 +89,9 @@ final class ZoneFleet {
 
   private func troubleMember() {
     guard isBusy, let member: ZoneMember = world.pick(Array(world.members.dropFirst())) else { return }
-    let (length, isCut): (TimeSpan, Bool) = (world.span(upTo: .seconds(20)), world.draw(2) == 0)
+    let (length, isCut): (TimeSpan, Bool) = (world.span(upTo: Self.longestTrouble), world.draw(2) == 0)
     if isCut { world.network.farMembers = [member.index] } else { member.stop(losingPower: true) }
-    checks.excuse(member, for: length + ZoneSimulation.calm)
+    checks.returns[member.index] = world.now + length
     world.after(length) { [self] in
       world.network = ZoneNetwork()
       member.start()
@@ -132,7 +133,8 @@ final class ZoneFleet {
     world.note(losingPower ? "fleet: reboots" : "fleet: restarts of an agent", "\(server.name)")
     let pause: TimeSpan = world.span(upTo: losingPower ? .seconds(25) : .seconds(15))
     server.stop(losingPower: losingPower)
-    world.excuse(server, for: pause)
+    // A member that is cut off meanwhile misses its return.
+    world.excuse(server, for: pause + Self.longestTrouble)
     if losingPower { checks.rebooted.insert(server.serial) }
     world.after(pause) { server.start() }
   }

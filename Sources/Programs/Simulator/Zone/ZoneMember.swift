@@ -62,6 +62,9 @@ final class ZoneMember {
       self.inspect()
       self.report()
     }
+    every(ZoneTiming.silenceReport) {
+      for peer in self.world.members where peer !== self { self.reportSilence(to: peer) }
+    }
   }
 
   func stop(losingPower: Bool) {
@@ -163,17 +166,22 @@ final class ZoneMember {
 
   private func connected(to peer: ZoneMember) {
     repairs.connected(peer.name)
-    send(losses: desk.roster.verdicts.lost, to: peer)
+    reportSilence(to: peer)
   }
 
-  private func send(losses: Set<Serial>, to peer: ZoneMember) {
-    if world.fault != .lossesNotShared { send(to: peer) { peer.withDesk { $0.adopt(losses: losses) } } }
+  private func reportSilence(to peer: ZoneMember) {
+    guard world.fault != .lossesNotShared else { return }
+    for report in desk.roster.reports(now: world.now) {
+      send(to: peer) { [self] in
+        var heard: [Serial] = []
+        peer.withDesk { heard = $0.take(report, now: world.now) }
+        if !heard.isEmpty { peer.send(to: self) { [self, heard] in withDesk { $0.vouch(for: heard, now: world.now) } } }
+      }
+    }
   }
 
   func observe(_ serial: Serial, _ health: ServerLife.Health) {
-    var isNewLoss: Bool = false
-    withDesk { isNewLoss = $0.observe(serial, health, now: world.now) }
-    if isNewLoss { for peer in world.members { send(losses: [serial], to: peer) } }
+    withDesk { $0.observe(serial, health, now: world.now) }
   }
 
   private func compare(_ digest: UInt64, of peer: ZoneMember) {

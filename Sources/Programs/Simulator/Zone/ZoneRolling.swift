@@ -16,7 +16,7 @@ final class ZoneRolling {
     servers = Dictionary(uniqueKeysWithValues: targets.map { ($0.name, $0) })
     let record: RollingRecord = RollingRecord(
       node: fleet.leader.name, targets: targets.map { RollingTarget(name: $0.name, serial: $0.serial) }, reboots: false,
-      parallel: 1 + fleet.world.draw(3), timeout: .seconds(60))
+      parallel: 1 + fleet.world.draw(3), timeout: .seconds(120))
     run = RollingRun(record, now: fleet.world.now)
   }
 
@@ -49,6 +49,7 @@ final class ZoneRolling {
     sight.hasLeft = record?.serial != target.serial
     sight.drain = record?.drain.value.map { $0.by == Self.author ? .ours : .foreign(by: $0.by) } ?? .absent
     sight.life = target.serial.flatMap { fleet.leader.desk.roster[$0] }
+    sight.isInDoubt = fleet.leader.desk.roster.isInDoubt(now: world.now)
     sight.heardAt = sight.life.flatMap { $0.isSilent ? nil : $0.lastHeard }
     return sight
   }

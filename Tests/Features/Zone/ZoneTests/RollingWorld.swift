@@ -16,6 +16,7 @@ struct RollingWorld {
     var isNeeded = false
     var isPastDeadline = false
     var life: ServerLife?
+    var isInDoubt = false
   }
 
   var run: RollingRun
@@ -91,7 +92,7 @@ struct RollingWorld {
     sight.isNeeded = machine.isNeeded && machine.drain == .ours
     sight.isPastDeadline = machine.isPastDeadline
     sight.hasLeft = machine.hasLeft
-    sight.life = machine.life
+    (sight.life, sight.isInDoubt) = (machine.life, machine.isInDoubt)
     sight.drain = machine.drain
     sight.blocker = now >= machine.emptyAt ? nil : "1 connection"
     sight.heardAt = isUp || !run.record.reboots ? now : nil

@@ -23,7 +23,7 @@ import Zone
         let hasAddress = zone.desk.register.records[serial(server)]?.address.value != nil
         let health: ServerLife.Health =
           !hasAddress ? .unused : serving.contains(server) ? .passing(at: zone.now) : .failing
-        _ = zone.desk.observe(serial(server), health, now: zone.now)
+        zone.desk.observe(serial(server), health, now: zone.now)
       }
       each()
     }
@@ -69,24 +69,37 @@ import Zone
     #expect(lost.isEmpty)
   }
 
-  @Test func `a loss outlasts a restart, and reaches only members that have not watched`() {
-    let before = zone.desk
+  func restarted(with verdicts: Roster.Verdicts = Roster.Verdicts()) -> ZoneDesk {
+    ZoneDesk(
+      node: zone.name(8), register: zone.desk.register, verdicts: verdicts, reserved: zone.desk.reserved, now: zone.now)
+  }
+
+  @Test func `a loss outlasts a restart, and reaches a member that was away`() {
     serving = [2, 3]
     pass(5, hearing: [2, 3])
-    let losses = zone.desk.roster.verdicts.lost
-    func restarted(_ verdicts: Roster.Verdicts) -> ZoneDesk {
-      ZoneDesk(
-        node: zone.name(8), register: before.register, verdicts: verdicts, reserved: before.reserved, now: zone.now)
-    }
-    #expect(restarted(zone.desk.roster.verdicts).roster[serial(1)]?.isLost == true)
-    var peer = restarted(Roster.Verdicts())
-    peer.adopt(losses: losses)
+    #expect(restarted(with: zone.desk.roster.verdicts).roster[serial(1)]?.isLost == true)
+    var peer = restarted()
+    for report in zone.desk.roster.reports(now: zone.now) { #expect(peer.take(report, now: zone.now).isEmpty) }
     #expect(peer.roster.verdicts.lost == [serial(1)])
-    serving = [1, 2, 3]
-    pass(1, hearing: [1, 2, 3])
-    pass(3, hearing: [2, 3])
-    zone.desk.adopt(losses: losses)
-    #expect(lost.isEmpty)
+  }
+
+  @Test func `a member that hears no server gets the word of the others, and overrules none`() {
+    var deaf = restarted(with: Roster.Verdicts(lost: [serial(1), serial(2)]))
+    pass(30, hearing: [2, 3])
+    for report in deaf.roster.reports(now: zone.now) {
+      deaf.vouch(for: zone.desk.take(report, now: zone.now), now: zone.now)
+    }
+    #expect(lost.isEmpty && deaf.roster.verdicts.lost == [serial(1)])
+  }
+
+  @Test func `the time without its agent does not count against a server that reboots`() {
+    zone.desk.forgetAfter = .seconds(60)
+    pass(100, hearing: [2, 3])
+    serving = [2, 3]
+    pass(55, hearing: [2, 3])
+    #expect(lost == [1] && zone.desk.expired.isEmpty)
+    pass(10, hearing: [2, 3])
+    #expect(zone.desk.expired == [serial(1)])
   }
 
   @Test func `a lost server is gone after 30 s, unless a drain awaits its return`() {
@@ -142,6 +155,7 @@ import Zone
     for _ in 0..<100 where !isReached(world) {
       pass(1, hearing: servers)
       world.machines["a"]?.life = life(1)
+      world.machines["a"]?.isInDoubt = zone.desk.roster.isInDoubt(now: zone.now)
       for _ in 0..<10 where !isReached(world) { world.tick() }
       world.now = zone.now
     }
@@ -157,6 +171,19 @@ import Zone
     proceed(&world, hearing: [2, 3]) { !$0.run.state.isActive }
     #expect(world.phases == [.skipped, .done, .done] && world.order == ["b", "c"] && world.drained.isEmpty)
     #expect(world.run.record.targets[0].cause == "it was unreachable and down before its turn")
+  }
+
+  @Test func `an outage of the run's own member skips no server`() throws {
+    var world = try RollingWorld()
+    serving = []
+    pass(5, hearing: [])
+    world.now = zone.now
+    proceed(&world, hearing: []) { $0.phases[0] == .draining }
+    serving = [1, 2, 3]
+    let began = zone.now
+    proceed(&world, hearing: [2, 3]) { _ in self.zone.now - began >= .seconds(2) }
+    proceed(&world, hearing: [1, 2, 3]) { !$0.run.state.isActive }
+    #expect(world.phases == [.done, .done, .done])
   }
 
   @Test(arguments: [false, true]) func `a skip ends the drain of a lost server only`(isLost: Bool) throws {

@@ -38,6 +38,8 @@ package struct RollingTarget: Codable, Equatable, Sendable {
   var isResultUnknown: Bool?
   /// It is to be skipped for this cause. If it is lost, its drain ends first.
   var skipCause: String?
+  /// The run has drained it, and then found that it was lost before.
+  var wasLostEarly: Bool?
 
   package init(name: NodeName, serial: Serial?) {
     self.name = name

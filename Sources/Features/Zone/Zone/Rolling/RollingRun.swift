@@ -174,8 +174,10 @@ package struct RollingRun: Sendable {
 
   /// The drain of a lost server would fill `max_draining` for ever.
   private mutating func pass(_ index: Int, _ cause: String, _ sight: RollingSight, _ now: Instant) {
-    if sight.drain == .ours, record.wish == .proceed {
-      if sight.isAbsent { return insist(on: .undrain, index, now) }
+    if sight.drain == .ours, record.wish != .abandon {
+      if sight.life?.isAbsent == true || record.targets[index].wasLostEarly == true {
+        return insist(on: .undrain, index, now)
+      }
       if !sight.hasRun(since: watches[index].since), now - watches[index].since < Self.timeToShowLoss { return }
     }
     enter(.skipped, index, now, cause: cause)
@@ -185,7 +187,7 @@ package struct RollingRun: Sendable {
     switch sight.drain {
     case .ours: enter(.draining, index, now)
     case .foreign(let author): skip(index, drainedBy: author, now)
-    case .absent where sight.isAbsent && record.targets[index].action == .notBegun:
+    case .absent where sight.isLost && record.targets[index].action == .notBegun:
       enter(.skipped, index, now, cause: Self.earlyLoss)
     case .absent:
       if record.targets[index].vips == nil, !sight.pathFaults.isEmpty {
@@ -205,8 +207,8 @@ package struct RollingRun: Sendable {
     case .absent: enter(.failed, index, now, cause: "the node was undrained outside this run")
     case .foreign(let author): skip(index, drainedBy: author, now)
     case .ours where record.targets[index].action == .notBegun && !sight.hasRun(since: watches[index].since):
-      guard sight.isAbsent else { return wait(index, "its drain did not finish", "its agent is unreachable", now) }
-      record.targets[index].skipCause = Self.earlyLoss
+      guard sight.isLost else { return wait(index, "its drain did not finish", "its agent is unreachable", now) }
+      (record.targets[index].skipCause, record.targets[index].wasLostEarly) = (Self.earlyLoss, true)
       enter(.admitting, index, now)
     case .ours:
       let longest: TimeSpan = record.timeout - min(record.timeout / 2, Self.timeToMoveFlows)

@@ -25,6 +25,8 @@ package struct RollingSight: Sendable {
   package var heardAt: Instant?
   /// Nil for a core member.
   package var life: ServerLife?
+  /// See `Roster.isInDoubt`.
+  package var isInDoubt: Bool = false
   package var boot: String?
   /// A lack of health besides its checks.
   package var ailment: String?
@@ -37,10 +39,11 @@ package struct RollingSight: Sendable {
 
   package init() {}
 
-  var isAbsent: Bool { life?.isAbsent == true }
+  /// A run skips such a server.
+  package var isLost: Bool { !isInDoubt && life.map { $0.isSilent && $0.isLost || $0.isGone } == true }
 
   /// The loss of a server shows only after some seconds, so a run asks for a later sign of life.
-  func hasRun(since moment: Instant) -> Bool { life.map { $0.lastSign ?? moment > moment } ?? true }
+  func hasRun(since moment: Instant) -> Bool { life?.hasRun(since: moment) ?? true }
 
   /// Nil if it is healthy. Only signs of life from after `moment` count.
   package func lack(after moment: Instant) -> String? {

@@ -75,6 +75,28 @@ extension ZoneCore {
     .risks(of: node, losses: drainView.losses(of: node, for: origin))
   }
 
+  /// A leaving server asks only every 5 to 7 s, and a rolling run would take each free turn before it.
+  func queueLeave(of name: NodeName) {
+    guard risks(ofDrain: name, from: name).contains(where: { $0.kind == .drainLimit }) else { return }
+    noteLeaver(name)
+    peers.send(Message.leaveWaits(name), to: nil)
+  }
+
+  func noteLeaver(_ name: NodeName) {
+    let now: Instant = Clock.monotonic
+    leavers.withLock { $0 = $0.filter { $0.value > now }.merging([name: now + .seconds(9)]) { $1 } }
+  }
+
+  /// A server that waits for a turn in one of this node's groups.
+  func leaver(before node: NodeName) -> NodeName? {
+    let (register, now): (ZoneRegister, Instant) = (zone.register, Clock.monotonic)
+    guard let labels: [String] = register[node]?.labels.value else { return nil }
+    return leavers.withLock { $0 }.filter { name, until in
+      guard until > now, let other: ServerRecord = register[name], other.drain.value == nil else { return false }
+      return other.labels.value == labels || other.labels.value.contains(where: labels.contains)
+    }.keys.min()
+  }
+
   func progress(of node: NodeName) -> DrainProgress {
     let older = membersWithoutZone
     // A member counts while its agent speaks, even if its heartbeats do not arrive.

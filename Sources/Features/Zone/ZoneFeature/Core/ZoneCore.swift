@@ -17,6 +17,8 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     case serverReports([NodeReport])
     /// Repeated while the sender has given up on every server.
     case noServerHeard
+    /// `max_draining` has just refused this server's leave.
+    case leaveWaits(NodeName)
   }
 
   enum Command: Codable, Sendable {
@@ -29,6 +31,8 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
   let cluster: Cluster
   let zone: ZoneKeeper
   let serverReports = Mutex(ServerReports())
+  /// The servers that wait to leave, each until its next request is overdue.
+  let leavers: Mutex<[NodeName: Instant]> = Mutex([:])
   private let deafUntil = Mutex<[NodeName: Instant]>([:])
   private let nextDeafnessCheck = Mutex(Clock.monotonic)
   private let wasDeaf = Atomic(false)
@@ -128,10 +132,11 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
       switch event.message(Message.self) {
       case .zone(let part): zone.merge(part)
       case .serverReports(let reports): receive(serverReports: reports, from: peer)
+      case .leaveWaits(let name): noteLeaver(name)
       case .noServerHeard:
         // Otherwise the servers are down, and their return must not look like the peer's fault.
         let desk = zone.desk
-        guard desk.register.servers.contains(where: { desk.roster[$0.serial]?.state == .heard }) else { return }
+        guard desk.register.servers.contains(where: { desk.roster[$0.serial]?.contact == .heard }) else { return }
         deafUntil.withLock { $0[peer] = Clock.monotonic + Self.deafnessInterval * 2 }
       case nil: break
       }
@@ -166,10 +171,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     guard nextDeafnessCheck.withLock({ now >= $0 }), hasServers else { return }
     nextDeafnessCheck.withLock { $0 = now + Self.deafnessInterval }
     let desk = zone.desk
-    let isDeaf = desk.register.servers.allSatisfy {
-      let state = desk.roster[$0.serial]?.state
-      return state == .silent || state == .out
-    }
+    let isDeaf = desk.roster.silent.count == desk.register.count
     if wasDeaf.exchange(isDeaf, ordering: .relaxed), isDeaf { peers.send(Message.noServerHeard, to: nil) }
   }
 

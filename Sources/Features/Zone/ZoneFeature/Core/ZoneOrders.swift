@@ -187,7 +187,11 @@ actor ZoneOrders: AgentPart, ClusterReading {
         }
         request.node = name.text
         request.by = Self.user(request.by)
-        return .drained(answer: try await drains.drain(request, from: name))
+        do { return .drained(answer: try await drains.drain(request, from: name)) } catch  where request.leaving == true
+        {
+          core.queueLeave(of: name)
+          throw error
+        }
       case .undrain(let by):
         var answer = try await drains.undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name)
         if core.isolation != nil {

@@ -69,9 +69,8 @@ extension RollingCluster {
   /// Returns warnings.
   private func preflight(_ record: RollingRecord, _ control: any DrainControl) async throws -> [String] {
     let drains = allDrains
-    let roster: Roster = zone.desk.roster
     let undrained: [RollingTarget] = record.targets.filter { drains[$0.name] == nil }
-    let lost: [RollingTarget] = undrained.filter { $0.serial.flatMap { roster[$0] }?.isAbsent == true }
+    let lost: [RollingTarget] = undrained.filter { life(of: $0) == nil && sight(of: $0).isLost }
     let free: [RollingTarget] = undrained.filter { !lost.contains($0) }
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {

@@ -47,7 +47,8 @@ extension RollingCluster {
     let isCore = plan.cluster.members.contains { $0.name == name }
     var sight = RollingSight()
     sight.hasLeft = target.serial == nil ? !isCore : isCore || zone.register[name]?.serial != target.serial
-    sight.life = target.serial.flatMap { zone.desk.roster[$0] }
+    let roster: Roster = zone.desk.roster
+    (sight.life, sight.isInDoubt) = (target.serial.flatMap { roster[$0] }, roster.isInDoubt(now: Clock.monotonic))
     let life = life(of: target)
     (sight.heardAt, sight.boot) = (life?.heardAt, life?.boot)
     let progress = core.drainView.progress(of: name)

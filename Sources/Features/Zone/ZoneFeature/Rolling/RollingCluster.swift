@@ -34,6 +34,9 @@ struct RollingCluster: ClusterReading, Sendable {
       throw Refusal(.unavailable, "\(plan.node) has just started, and cannot tell yet whether the drain is safe")
     }
     try keepMajority(without: target.name)
+    if let leaver: NodeName = core.leaver(before: target.name) {
+      throw Refusal(.conflict, "\(leaver) waits to leave the zone, and goes first")
+    }
     do { _ = try await drains.drain(APIDrainRequest(node: target.name.text, by: author), from: plan.node) } catch {
       throw Refusal(.conflict, Self.withoutOverride(error))
     }

@@ -18,6 +18,7 @@ actor ZoneMembership: AgentPart, DrainControl {
   private var fault: String?
   /// Stands in while no core member answers.
   private var lastDrain: APIDrain?
+  private var lastDownPools: [String] = []
 
   init(directory: String, controls: any NodeControls) {
     self.directory = directory
@@ -65,10 +66,12 @@ actor ZoneMembership: AgentPart, DrainControl {
         .serverDrained, .node($0.node), "\($0.node) is \($0.phase == .drained ? "drained" : "being drained")"
       )
     }
-    guard deaf.count < membership.core.count, let seen: APIZoneServer = try? await look().seen else { return }
-    // A member of an earlier release sends only the states.
-    let down: [String] = seen.down ?? seen.pools.filter { $0.value == .down }.keys.sorted()
-    sources.conditions += down.map {
+    guard deaf.count < membership.core.count else { return }
+    if let seen: APIZoneServer = try? await look().seen {
+      // A member of an earlier release sends only the states.
+      lastDownPools = seen.down ?? seen.pools.filter { $0.value == .down }.keys.sorted()
+    }
+    sources.conditions += lastDownPools.map {
       Condition(
         .serverDown, .server(membership.name, of: $0), "this server is down in pool \($0)",
         remedy: "check its application; `afloat pools` on a core member shows the last health check")
