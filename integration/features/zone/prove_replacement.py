@@ -3,20 +3,20 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from lab import wait_until
-from lab.zone import ask, succeeded
+from lab.zone import Server, Zone, ask, succeeded
 
 ZONE = {"heartbeat": "250ms", "cluster": {"forget_after": "10s", "max_draining": "{app: 20%}"}}
 SIZE, BATCH = 30, 10
 
 
-def scale_in(server):
+def scale_in(server: Server) -> None:
     succeeded(server.afloat("leave", timeout=300))
     server.terminate()
 
 
-def replace(zone, fleet, invitation, threads):
+def replace(zone: Zone, fleet: list[Server], invitation: list[str], threads: ThreadPoolExecutor) -> list[Server]:
     """Half of each batch leaves, and half is terminated. Some of the new machines get an old name, and some the address too."""
-    def launch(old):
+    def launch(old: Server) -> Server:
         place = fleet.index(old) % 3
         new = zone.heir(old, old.name) if place == 0 else spare.pop()
         if place == 1:
@@ -24,9 +24,10 @@ def replace(zone, fleet, invitation, threads):
         succeeded(new.join([*invitation, "--wait", "3m"]))
         return new.start()
 
-    result = []
+    result: list[Server] = []
+    spare: list[Server] = []
     for start in range(0, SIZE, BATCH):
-        batch, spare = fleet[start:start + BATCH], []
+        batch = fleet[start:start + BATCH]
         spare += [zone.server() for old in batch if fleet.index(old) % 3]
         leaving = threads.map(scale_in, batch[::2])
         for server in batch[1::2]:
@@ -37,7 +38,7 @@ def replace(zone, fleet, invitation, threads):
     return result
 
 
-def test_the_fleet_is_replaced_three_times(zone):
+def test_the_fleet_is_replaced_three_times(zone: Zone) -> None:
     fleet, invitation, n1 = zone.add(SIZE), zone.invite("app"), zone["n1"]
     with zone.traffic(rate=100, timeout=15_000) as traffic, ThreadPoolExecutor(BATCH) as threads:
         for has_run in (False, False, True):
