@@ -61,7 +61,7 @@ extension Configuration {
       room -= file.list.count
       if file.errors.isEmpty {
         if file.list.count == 0 { warnings.append("the address list \(path) has no entries, so it matches no client") }
-        if let widest = file.widest { Lint.addWarnings(to: &self, onTrustIn: path, widest: widest) }
+        Lint.addWarnings(to: &self, on: file)
       } else if mustStart || file.isAbsent && mayLackFiles {
         warnings += file.errors.prefix(1)
       } else {
@@ -94,6 +94,8 @@ package struct AddressFile: Sendable {
   private(set) var isAbsent = false
   /// The network with the shortest prefix.
   private(set) var widest: AddressPrefix?
+  /// The widest few entries whose address has bits beyond its prefix, as in a line that was cut.
+  private(set) var misfits: [(line: Int, entry: AddressPrefix)] = []
 
   /// `room` is the number of entries that it may have.
   package init(path: String, room: Int = maximumEntryCount, read: ReadFile) {
@@ -146,8 +148,15 @@ package struct AddressFile: Sendable {
         errors.append("\(list.path):\(number): \(network) would match every address (correct its prefix length)")
       }
       networks.append(network)
+      if network.length < network.address.bitCount, network != network.network { note(network, line: number) }
     }
     return networks
+  }
+
+  private mutating func note(_ misfit: AddressPrefix, line: Int) {
+    let place: Int = misfits.firstIndex { $0.entry.length > misfit.length } ?? misfits.count
+    misfits.insert((line, misfit), at: place)
+    if misfits.count > Self.maximumErrorCount { misfits.removeLast() }
   }
 
   private static func network(_ entry: ArraySlice<UInt8>) -> AddressPrefix? {

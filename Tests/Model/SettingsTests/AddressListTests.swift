@@ -50,6 +50,24 @@ import Testing
     #expect(refusal(nil) == ["cannot use the address list /e/list: no such file"])
   }
 
+  @Test(arguments: [
+    (deny, "", false), ("{match: {not: {source: file:list}}, respond: {status: 403}}", "", true),
+    ("{match: {path: /admin, peer: file:list}, pool: app}", "", true),
+    ("{pool: app}", "forwarded: {trust: file:list}", true),
+  ])
+  func `a cut line gets a warning, and voids a rule that admits its clients`(
+    _ route: String, _ keys: String, _ admits: Bool
+  ) throws {
+    let lines = (1...20).map { "192.0.2.\($0)/24\n" }.joined() + "198.51.100.0/24\n"
+    let (usual, cut) = (
+      try load(Array(lines.utf8), text(route, keys)), try load(Array(lines.dropLast(2).utf8), text(route, keys))
+    )
+    #expect(
+      usual.warnings.contains { $0.hasPrefix("/e/list:1: 192.0.2.1/24 has bits") } && usual.voidAccessRules.isEmpty)
+    #expect(cut.warnings.contains { $0.contains("/e/list:21: 198.51.100.0/2 has bits") })
+    #expect(cut.voidAccessRules.count == (admits ? 1 : 0))
+  }
+
   @Test func `lists have limits`() {
     #expect(refusal([UInt8](repeating: 10, count: 8 << 20 + 1))[0].hasSuffix("larger than 8 MiB"))
     let file = AddressFile(path: "l", room: 1) { _, _ in FileContents(bytes: Array("::1\n::2".utf8), mode: 0) }

@@ -221,9 +221,11 @@ struct ForeignSyntax {
     if address.isUnspecified, prefix.length == address.bitCount {
       return .missing("\(prefix)", "matches no client", "write \(address)/0 for every address")
     }
-    guard prefix.length == 0, !address.isUnspecified else { return nil }
+    guard prefix.length < Lint.lengthOfLargestOwner, prefix != prefix.network else { return nil }
+    let matched: String = prefix.length == 0 ? "every address" : "all of \(prefix.network)"
     return Misreading(
-      .matchesTooMuch, "\"\(prefix)\" matches every address", "write \(address)/\(address.bitCount) for that one")
+      .matchesTooMuch, "\"\(prefix)\" matches \(matched)",
+      "write \(address)/\(address.bitCount) for that one")
   }
 
   // MARK: Translation

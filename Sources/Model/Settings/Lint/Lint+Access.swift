@@ -9,6 +9,8 @@ extension Lint {
 
   /// A network with this prefix length or a shorter one holds visitors, not only proxies.
   static let lengthOfEverybody = 3
+  /// No organisation has a network with a shorter prefix.
+  static let lengthOfLargestOwner: Int = 8
 
   mutating func review(_ listener: ListenerConfiguration) {
     reviewTrust(of: listener)
@@ -54,6 +56,27 @@ extension Lint {
     add(
       "listener \(listener.name): forwarded.trust has \(wide), so every visitor can choose its own address in \(header) "
         + "(list only the networks of your proxies)", exposing: decidesAccess ? listener : nil)
+  }
+
+  mutating func reviewMisfits(in file: AddressFile, of listeners: [ListenerConfiguration]) {
+    if file.misfits.isEmpty { return }
+    let admitting: ListenerConfiguration? = listeners.first { admits(by: file.list.path, on: $0) }
+    for (line, entry) in file.misfits {
+      add(
+        "\(file.list.path):\(line): \(entry) has bits beyond its prefix, so it matches all of \(entry.network) "
+          + "(correct the prefix length, or write \(entry.network))",
+        exposing: entry.length < Self.lengthOfLargestOwner ? admitting : nil)
+    }
+  }
+
+  /// Whether a client gains access by being in this address list.
+  private func admits(by path: String, on listener: ListenerConfiguration) -> Bool {
+    func names(_ match: Match) -> Bool { ((match.sourceFiles ?? []) + (match.peerFiles ?? [])).contains(path) }
+    return listener.forwardedTrustFiles?.contains(path) == true
+      || listener.routes.enumerated().contains { place, route in
+        names(route.exception) && (route.protects || !route.servesContent)
+          || names(route.match) && route.servesContent && (route.auth == nil || isExemption(at: place, of: listener))
+      }
   }
 
   // MARK: Conditions

@@ -40,11 +40,12 @@ struct Lint {
   }
 
   /// For an address list that has just been loaded.
-  static func addWarnings(to configuration: inout Configuration, onTrustIn path: String, widest: AddressPrefix) {
+  static func addWarnings(to configuration: inout Configuration, on file: AddressFile) {
     var lint = Lint(pools: [])
-    for listener in configuration.listeners where listener.forwardedTrustFiles?.contains(path) == true {
-      lint.reviewWidth(of: [widest], trustedBy: listener)
+    for listener in configuration.listeners where listener.forwardedTrustFiles?.contains(file.list.path) == true {
+      lint.reviewWidth(of: file.widest.map { [$0] } ?? [], trustedBy: listener)
     }
+    lint.reviewMisfits(in: file, of: configuration.listeners)
     lint.report(to: &configuration)
   }
 
