@@ -61,27 +61,38 @@ public func fuzzWebLayers(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
 
 /// Takes the request's fields for those of its response too.
 private func judgeCopy(_ head: RequestHead, _ bytes: Bytes, _ area: UnsafeMutablePointer<UInt8>, _ capacity: Int) {
-  let rule: CacheRule = CacheRule(route: 1, lifetime: .seconds(1)) { _ in UnsafeBufferPointer(start: nil, count: 0) }
+  var kept: [UnsafeMutableBufferPointer<Routing.Text>] = []
+  defer { for list in kept { list.deallocate() } }
+  let rule: CacheRule = CacheRule(route: 1, lifetime: .seconds(1), ignoredCookies: ["a*"], ignoredParameters: ["a*"]) {
+    names in
+    let list: UnsafeMutableBufferPointer<Routing.Text> = .allocate(capacity: names == ["a"] ? 1 : 0)
+    list.initialize(repeating: Routing.Text("a"))
+    kept.append(list)
+    return UnsafeBufferPointer(list)
+  }
   var (key, lines) = (TextOutput(area, capacity: capacity / 2), TextOutput(area + capacity / 2, capacity: capacity / 2))
   let (fields, host) = (HeadFields(head, of: bytes), head.host.text(of: bytes))
-  CacheKey.begin(route: 1, isSecure: true, host: host, target: Routing.Text("/"), in: &key)
+  _ = CacheKey.begin(rule, port: 0, isSecure: true, host: host, target: head.path.text(of: bytes), in: &key)
+  _ = rule.hasCredentials(fields)
   let origin: PageOrigin = PageOrigin(host: host, isSecure: true)
   for field in fields { _ = origin.take(field, into: &key) }
-  _ = rule.read(fields, origin: origin, ownCookies: nil, key: &key, lines: &lines)
+  _ = rule.read(fields, origin: origin, key: &key, lines: &lines)
   _ = CacheKey(key.text).isCovered(host: host, target: head.path.text(of: bytes))
-  guard case .store(let coding) = rule.judge(status: 200, framing: .counted, fields) else { return }
+  guard case .store(let coding, let largestAge) = rule.judge(status: 200, framing: .counted, fields) else { return }
   let request: Routing.Text = ByteRange(start: head.fieldsStart, end: head.byteCount - 2).text(of: bytes)
   let (store, now) = (CopyStore(seed: (1, 2)), Instant(nanoseconds: 1))
   store.setLimits(memory: 1 << 20, largest: 1 << 16)
-  guard
-    let claim = store.claim(CacheKey(key.text), request: request, coding: coding, pool: 1, requestedAt: now, now: now)
-  else {
+  let page: PageRequest = PageRequest(key: CacheKey(key.text), lines: request, pool: 1, client: 1, began: now)
+  guard let claim = store.claim(page, coding: coding, now: now) else {
     return require(false, "an empty store refuses a page")
   }
   let whole: Routing.Text = ByteRange(start: head.start, end: head.byteCount).text(of: bytes)
   let variant: Variant = Variant(response: fields, coding: coding, request: request, pool: 1)
-  _ = try? Capture(claim, head: whole, length: 0, variant: variant, now: now).finish()
-  let copy: Copy? = store.copy(of: CacheKey(key.text), request: request, pool: 1, lifetime: .seconds(1), now: now)
+  _ = try? Capture(claim, head: whole, length: 0, variant: variant, largestAge: largestAge, now: now).finish()
+  store.renew(page, response: fields, by: rule, now: now + .seconds(5))
+  let copy: Copy? = store.copy(
+    for: page, after: CopyStore.Failure(couldRefresh: true, isForwarded: true, isOutage: false), lifetime: .seconds(1),
+    now: now)
   require(copy != nil || !coding.isEmpty, "a request does not find its own copy")
 }
 

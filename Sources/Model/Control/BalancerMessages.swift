@@ -313,6 +313,8 @@ package enum BalancerReport: Codable, Sendable {
   case namesTaken
   case figures(BalancerFigures, token: UInt64)
   case cache(CacheResult, token: UInt64)
+  /// See `PageDeletion.id`.
+  case pagesDeleted([UInt64])
   /// Asks for SYNs to these addresses, and to no others, to be dropped on all listening sockets, because some kernels let
   /// only the privileged attach a socket filter. Comes before the `quietened` that counts on it. The balancer removes the
   /// filter itself.

@@ -1,10 +1,24 @@
 // The agent's questions about the last good copies, and the balancer's responses.
 
+package import Primitives
+
+/// A response on some member has deleted or outdated the copies of a page.
+package struct PageDeletion: Codable, Equatable, Sendable {
+  /// A hash of the page's URL or key.
+  package var id: UInt64
+  /// Later copies stay usable.
+  package var age: TimeSpan
+
+  package init(id: UInt64, age: TimeSpan) { (self.id, self.age) = (id, age) }
+}
+
 package enum CacheRequest: Codable, Sendable {
   /// Fetches the page as an anonymous visitor would.
   case fetch(PageURL)
   /// Nil: all copies.
   case purge(PageURL?)
+  /// It has no result.
+  case outdate([PageDeletion])
 }
 
 package enum CacheResult: Codable, Sendable {

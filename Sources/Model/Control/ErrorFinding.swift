@@ -1,4 +1,4 @@
-// A server, a side of a split or a whole pool that answers with too many 5xx, as one balancer sees it.
+// A server, a side of a split or a whole pool that fails too many requests, as one balancer sees it.
 
 package struct ErrorFinding: Codable, Equatable, Sendable {
   package enum Subject: Codable, Equatable, Sendable {

@@ -25,7 +25,9 @@ extension Reader {
   private func cache(_ field: Field) -> CacheConfiguration? {
     var cache: CacheConfiguration = CacheConfiguration()
     if field.text != nil { return flag(field) == true ? cache : nil }
-    let keys: Keys = Keys(["last_good", "force", "ignore_cookies", "ignore_headers", "only", "warm", "warm_every"])
+    let keys: Keys = Keys([
+      "last_good", "force", "ignore_cookies", "ignore_headers", "ignore_query", "only", "warm", "warm_every",
+    ])
     guard let fields = self.fields(field, keys, shape: "yes, or {last_good: 24h, ignore_cookies: [_ga*]}") else {
       return nil
     }
@@ -34,6 +36,10 @@ extension Reader {
     cache.force = flag(fields["force"]) ?? false
     cache.ignoreCookies = alternatives(fields["ignore_cookies"], item: "_ga*") { ignoredName($0, "cookie", "_ga*") }
     cache.ignoreHeaders = alternatives(fields["ignore_headers"], item: "X-Trace-*", ignoredHeader)
+    cache.ignoreQuery = fields["ignore_query"].map { field in
+      list(field, orOne: true, item: "utm_*")?.isEmpty == false
+        ? alternatives(field, item: "utm_*", ignoredParameter) : []
+    }
     cache.only = alternatives(fields["only"], item: "/blog/*", cachedPath)
     cache.warm = alternatives(fields["warm"], item: "\"https://www.example.org/\"", warmPage)
     if let warm = fields["warm"], cache.warm.count > Self.maximumWarmPages {
@@ -61,6 +67,13 @@ extension Reader {
       return nil
     }
     return text
+  }
+
+  private func ignoredParameter(_ field: Field) -> String? {
+    guard let name = ignoredName(field, "parameter", "utm_*") else { return nil }
+    if name.allSatisfy({ $0.isLetter || $0.isNumber || "_-.*".contains($0) }) { return name }
+    wrongType(field, "a name of letters, digits, \"_\", \"-\" and \".\"", example: "utm_*")
+    return nil
   }
 
   private func ignoredHeader(_ field: Field) -> String? {

@@ -4,8 +4,8 @@ package import HTTP1
 
 extension CacheRule {
   package enum Verdict {
-    /// `coding` is the response's Content-Encoding, or empty.
-    case store(coding: Text)
+    /// `coding` is the response's Content-Encoding, or empty. See `CacheDirectives.largestAge`.
+    case store(coding: Text, largestAge: Int64?)
     case renew
     /// An earlier copy stays.
     case skip(Skip)
@@ -25,12 +25,13 @@ extension CacheRule {
     }
     var skip: Skip? = framing == .untilClose ? .endsByClose : nil
     var coding: Text = Text("")
+    var (general, forCDN): (CacheDirectives, CacheDirectives) = (CacheDirectives(), CacheDirectives())
     for field in fields {
       let name: Text = field.name
       if NameList.equal(name, "cache-control") {
-        if let reason = prohibition(in: field.value, isForCDN: false) { return .delete(reason) }
+        general.read(field.value)
       } else if Self.isForCDN(name) {
-        if let reason = prohibition(in: field.value, isForCDN: true) { return .delete(reason) }
+        forCDN.read(field.value, isForCDN: true)
       } else if NameList.equal(name, "vary") {
         if let name = personalName(in: field.value) { return .delete(.varies(name)) }
       } else if NameList.equal(name, "set-cookie") {
@@ -47,8 +48,13 @@ extension CacheRule {
         skip = .trailers
       }
     }
-    if status == 304 { return .renew }
-    guard let skip else { return .store(coding: coding) }
+    if let reason = objection(general, forCDN) { return .delete(reason) }
+    if status == 304 {
+      // The headers beside a cookie may be personal too.
+      return fields.contains { NameList.equal($0.name, "set-cookie") } ? .skip(skip ?? .status(status)) : .renew
+    }
+    let largestAge: Int64 = min(general.largestAge ?? .max, forCDN.largestAge ?? .max)
+    guard let skip else { return .store(coding: coding, largestAge: isForced || largestAge == .max ? nil : largestAge) }
     return status == 301 || status == 308 ? .delete(skip) : .skip(skip)
   }
 
@@ -58,24 +64,14 @@ extension CacheRule {
       || NameList.equal(name, "edge-control")
   }
 
-  /// A comma within quotes may make a directive appear that is none, which only costs a copy.
-  private func prohibition(in value: Text, isForCDN: Bool) -> Skip? {
-    var rest: Text = value
-    while !rest.isEmpty {
-      let directive: Text = rest.take(upTo: ",")
-      var argument: Text = directive
-      var first: Text = argument.take(upTo: "=")
-      let name: Text = first.take(upTo: ";")
-      if NameList.equal(name, "private") || NameList.equal(name, "no-store") { return .directive(name) }
-      if isForced { continue }
-      if NameList.equal(name, "no-cache") || NameList.equal(name, "must-revalidate")
-        || NameList.equal(name, "proxy-revalidate") || NameList.equal(name, "s-maxage") && !isForCDN
-      {
-        return .revalidation(name)
-      }
-      if NameList.equal(name, "stale-if-error") && NameList.equal(argument, "0") { return .revalidation(directive) }
-    }
-    return nil
+  /// The headers for CDNs have other separators, so only Cache-Control can be ambiguous.
+  private func objection(_ general: CacheDirectives, _ forCDN: CacheDirectives) -> Skip? {
+    if let word = general.prohibition ?? forCDN.prohibition { return .directive(word) }
+    if isForced { return nil }
+    if general.isAmbiguous { return .ambiguousControl }
+    if let word = general.revalidation ?? forCDN.revalidation { return .revalidation(word) }
+    let allowsStale: Bool = general.sharedMaxAge == nil || (general.staleIfError ?? forCDN.staleIfError) != nil
+    return allowsStale ? nil : .revalidation(Text("s-maxage"))
   }
 
   private func personalName(in value: Text) -> Text? {

@@ -13,23 +13,26 @@ package final class Capture {
   /// The first room for a body. It grows with the bytes that have come, so a client that reads nothing holds little.
   private static let firstByteCount: Int = 16 * 1024
   /// The objects of a copy and the allocator's share, in bytes.
-  private static let overhead: Int = 256
+  static let overhead: Int = 320
 
   private let store: CopyStore
   private let page: Page
-  private let variant: Variant
-  private let began: Instant
-  private let age: Int64
+  private let label: Copy.Label
+  private let isWarming: Bool
   private let headByteCount: Int
   /// Of head and body.
   private let largestByteCount: Int
   private var block: Block?
 
   /// `head` is the server's without its hop-by-hop headers. `length` is -1 if it is unknown.
-  package init(_ claim: CopyStore.Claim, head: Text, length: Int64, variant: Variant, now: Instant) throws(Failure) {
+  package init(_ claim: CopyStore.Claim, head: Text, length: Int64, variant: Variant, largestAge: Int64?, now: Instant)
+    throws(Failure)
+  {
     let fields: HeadFields = HeadFields(head)
     let statusLine: Text = Text(rebasing: head[...(head.firstIndex(of: 10) ?? 0)])
-    (store, page, self.variant, began, age) = (claim.store, claim.page, variant, now, Copy.age(in: fields))
+    (store, page, isWarming) = (claim.store, claim.page, claim.isWarming)
+    label = Copy.Label(
+      variant: variant, client: claim.client, madeAt: now, firstAge: Copy.age(in: fields), largestAge: largestAge)
     headByteCount = fields.reduce(statusLine.count) { $0 + (Copy.omits($1.name) ? 0 : $1.line.count) }
     let largest: Int = claim.store.largestByteCount
     largestByteCount = headByteCount + (length < 0 ? largest : min(largest, Int(length)))
@@ -52,12 +55,12 @@ package final class Capture {
   package func finish() -> Copy? {
     if let own = block, own.count < own.capacity - own.capacity / 8 { try? move(toCapacity: own.count) }
     guard let block = block.take() else { return nil }
-    let copy: Copy = Copy(block, headByteCount: headByteCount, variant: variant, madeAt: began, age: age)
-    return store.add(copy, to: page) ? copy : nil
+    let copy: Copy = Copy(block, headByteCount: headByteCount, label, ids: page.ids)
+    return store.add(copy, to: page, isWarm: isWarming) ? copy : nil
   }
 
   private func move(toCapacity capacity: Int) throws(Failure) {
-    guard let next = store.makeBlock(capacity: capacity, overhead: Self.overhead + variant.byteCount) else {
+    guard let next = store.makeBlock(capacity: capacity, overhead: Self.overhead + label.variant.byteCount) else {
       throw .full
     }
     if let block { next.append(block.text) }

@@ -1,111 +1,105 @@
-// A part of the store's pages, in two lists by their last use. A new page is on probation, and its second use protects it.
-// So a crawler, which asks for each page once, evicts only other pages on probation.
+// A part of the store's pages, in one list for each rank, by their last use.
 
 internal import Primitives
-
-// Unchecked: the lock of its shard guards every variable.
-final class Page: @unchecked Sendable {
-  /// Further variants replace the oldest.
-  static let largestVariantCount: Int = 8
-  /// The object, its place in the table and the allocator's share, in bytes.
-  private static let overhead: Int = 320
-
-  let key: [UInt8]
-  let hash: UInt64
-  private let account: MemoryAccount
-  /// The oldest comes first.
-  fileprivate(set) var copies: [Copy] = []
-  fileprivate(set) var usedAt: Instant = Instant(nanoseconds: 0)
-  fileprivate(set) var isProtected: Bool = false
-  var servedAt: Instant?
-  /// The captures in progress, and the start of the last one.
-  var claimCount: Int = 0
-  var claimedAt: Instant = Instant(nanoseconds: 0)
-  // The shard's table owns the pages, so a long list is not released recursively.
-  fileprivate unowned(unsafe) var older: Page?
-  fileprivate unowned(unsafe) var newer: Page?
-
-  init(key: Text, hash: UInt64, account: MemoryAccount) {
-    (self.key, self.hash, self.account) = (Array(key), hash, account)
-    account.add(key.count + Self.overhead)
-  }
-
-  deinit { account.add(-key.count - Self.overhead) }
-
-  /// Compares eight bytes at a time, because every response asks.
-  func has(_ other: Text) -> Bool {
-    guard key.count == other.count else { return false }
-    let (wordByteCount, theirs): (Int, UnsafeRawBufferPointer) = (key.count & ~7, UnsafeRawBufferPointer(other))
-    return key.withUnsafeBytes { own in
-      stride(from: 0, to: wordByteCount, by: 8).allSatisfy {
-        own.loadUnaligned(fromByteOffset: $0, as: UInt64.self)
-          == theirs.loadUnaligned(fromByteOffset: $0, as: UInt64.self)
-      } && (wordByteCount..<own.count).allSatisfy { own[$0] == theirs[$0] }
-    }
-  }
-
-  var cost: Int { copies.reduce(key.count + Self.overhead) { $0 + $1.block.cost } }
-}
 
 struct Shard {
   private struct List {
     unowned(unsafe) var oldest: Page?
     unowned(unsafe) var newest: Page?
+    var byteCount: Int = 0
 
     mutating func append(_ page: Page) {
       page.older = newest
       page.newer = nil
       if let newest { newest.newer = page } else { oldest = page }
       newest = page
+      byteCount += page.cost
     }
 
     mutating func remove(_ page: Page) {
       if let older = page.older { older.newer = page.newer } else { oldest = page.newer }
       if let newer = page.newer { newer.older = page.older } else { newest = page.older }
+      byteCount -= page.cost
     }
   }
 
-  /// Pages share the places for the times of deletions. A shared one may cost a capture, which the next response makes up for.
-  private static let deletionCount: Int = 256
+  /// The pages with one identifier of `CacheKey`. Their copies from before `outdatedAt` are unusable.
+  private struct Mark {
+    var pageCount: Int = 0
+    var outdatedAt: Instant
+  }
 
+  /// Unknown pages share the places for the times of deletions. That may cost a capture, which the next response makes up for.
+  private static let deletionCount: Int = 1024
+
+  /// It keeps clients from choosing a page's place.
+  private let seed: UInt64
   private var pages: [UInt64: Page] = [:]
   private var deletedAt: [Instant] = Array(repeating: Instant(nanoseconds: .min), count: deletionCount)
-  private var probation: List = List()
-  private var protected: List = List()
-  private(set) var protectedByteCount: Int = 0
+  private var marks: [UInt64: Mark] = [:]
+  /// By rank.
+  private var lists: [List] = Page.Rank.allCases.map { _ in List() }
   private(set) var copyCount: Int = 0
+
+  init(seed: UInt64) { self.seed = seed }
 
   func page(_ key: Text, hash: UInt64) -> Page? { pages[hash].flatMap { $0.has(key) ? $0 : nil } }
 
-  /// The last time at which a response has deleted the page with this hash.
-  subscript(deletionOf hash: UInt64) -> Instant {
-    get { deletedAt[Int(hash >> 32) % Self.deletionCount] }
-    set { deletedAt[Int(hash >> 32) % Self.deletionCount] = newValue }
+  func lastDeletion(among ids: [UInt64]) -> Instant {
+    ids.reduce(Instant(nanoseconds: .min)) { max($0, deletedAt[place(of: $1)]) }
   }
+
+  func outdatedAt(_ page: Page) -> Instant {
+    page.ids.reduce(Instant(nanoseconds: .min)) { max($0, marks[$1]?.outdatedAt ?? $0) }
+  }
+
+  /// True if a page has this identifier.
+  mutating func outdate(_ id: UInt64, at time: Instant) -> Bool {
+    noteDeletion(of: id, at: time)
+    guard let mark = marks[id] else { return false }
+    marks[id]?.outdatedAt = max(mark.outdatedAt, time)
+    return true
+  }
+
+  mutating func noteDeletion(of id: UInt64, at time: Instant) {
+    deletedAt[place(of: id)] = max(time, deletedAt[place(of: id)])
+  }
+
+  private func place(of id: UInt64) -> Int { Int(StableHash.combine(seed, id) % UInt64(Self.deletionCount)) }
 
   func holds(_ page: Page) -> Bool { pages[page.hash] === page }
 
-  func oldest(isProtected: Bool) -> Page? { isProtected ? protected.oldest : probation.oldest }
+  func oldest(_ rank: Page.Rank) -> Page? { lists[rank.rawValue].oldest }
+  func byteCount(_ rank: Page.Rank) -> Int { lists[rank.rawValue].byteCount }
 
   /// It replaces a page with the same hash.
   mutating func insert(_ page: Page, now: Instant) {
     if let other = pages[page.hash] { remove(other) }
     pages[page.hash] = page
+    for id in page.ids {
+      let first: Mark = Mark(outdatedAt: deletedAt[place(of: id)])
+      marks[id, default: first].pageCount += 1
+    }
     page.usedAt = now
     link(page)
   }
 
-  mutating func use(_ page: Page, protecting: Bool, now: Instant) {
+  mutating func use(_ page: Page, for request: PageRequest, now: Instant) {
+    let rank: Page.Rank = page.rank(after: request)
     page.usedAt = now
-    if page.isProtected && page.newer == nil { return }
+    if page.rank == rank && page.newer == nil { return }
     unlink(page)
-    page.isProtected = page.isProtected || protecting
+    page.rank = rank
     link(page)
   }
 
   mutating func remove(_ page: Page) {
     unlink(page)
     pages[page.hash] = nil
+    for id in page.ids {
+      marks[id]?.pageCount -= 1
+      if marks[id]?.pageCount == 0 { marks[id] = nil }
+    }
     // A capture may hold the page for long.
     page.copies = []
   }
@@ -125,22 +119,20 @@ struct Shard {
     unlink(page)
     page.copies.removeAll(where: competes)
     page.copies.insert(copy, at: page.copies.firstIndex { $0.madeAt > copy.madeAt } ?? page.copies.count)
-    if page.copies.count > Page.largestVariantCount { page.copies.removeFirst() }
+    if page.copies.count > Page.largestVariantCount, let victim = page.victim(of: copy) {
+      page.copies.remove(at: victim)
+    }
     link(page)
     return true
   }
 
   private mutating func link(_ page: Page) {
     copyCount += page.copies.count
-    guard page.isProtected else { return probation.append(page) }
-    protected.append(page)
-    protectedByteCount += page.cost
+    lists[page.rank.rawValue].append(page)
   }
 
   private mutating func unlink(_ page: Page) {
     copyCount -= page.copies.count
-    guard page.isProtected else { return probation.remove(page) }
-    protected.remove(page)
-    protectedByteCount -= page.cost
+    lists[page.rank.rawValue].remove(page)
   }
 }

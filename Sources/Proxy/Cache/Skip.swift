@@ -12,6 +12,8 @@ package enum Skip {
   case signedInConnection
   case header(Text)
   case cookie(Text)
+  case ambiguousCookie(Text)
+  case tracking
   case range
   case requestForbids
   case longKey
@@ -19,6 +21,7 @@ package enum Skip {
   case status(Int)
   case directive(Text)
   case revalidation(Text)
+  case ambiguousControl
   case setsCookie(Text)
   case varies(Text)
   case stream
@@ -41,13 +44,18 @@ package enum Skip {
       "the request has the header \(Self.shown(name)) (if pages do not depend on it, add it to cache.ignore_headers)"
     case .cookie(let name):
       "the request has the cookie \(Self.shown(name)) (if pages do not depend on it, add it to cache.ignore_cookies)"
+    case .ambiguousCookie(let name):
+      "the request's cookie \(Self.shown(name)) has blanks, commas or quotes, so it may hide another cookie"
+    case .tracking: "the URL has a parameter of cache.ignore_query"
     case .range: "the request asks for a range"
-    case .requestForbids: "the request has Cache-Control: no-store"
+    case .requestForbids: "the request's Cache-Control has no-store, or is malformed"
     case .longKey: "the URL and the forwarded headers exceed \(CacheKey.largestByteCount / 1024) KiB"
     case .status(let status): "the response has status \(status)"
     case .directive(let name): "the response is marked \(Self.shown(name))"
     case .revalidation(let name):
       "the response's \(Self.shown(name)) forbids stale use (to keep such responses, set cache.force)"
+    case .ambiguousControl:
+      "the response's Cache-Control is malformed (separate its directives by commas, or set cache.force)"
     case .setsCookie(let name): "the response sets the cookie \(Self.shown(name))"
     case .varies(let name): "the response varies by \(Self.shown(name)), so it suits no other client"
     case .stream: "the response is a stream"

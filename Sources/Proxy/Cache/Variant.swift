@@ -32,6 +32,11 @@ package struct Variant: Equatable, Sendable {
 
   var byteCount: Int { names.count + values.count + coding.count }
 
+  /// Whether this variant distinguishes all headers that the other one does.
+  func covers(_ other: Variant) -> Bool {
+    other.names.split(separator: UInt8(ascii: ",")).allSatisfy(names.split(separator: UInt8(ascii: ",")).contains)
+  }
+
   func hasValues(of request: Text) -> Bool {
     if names.isEmpty { return true }
     var (offset, isEqual): (Int, Bool) = (0, true)

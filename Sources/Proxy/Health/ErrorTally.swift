@@ -1,8 +1,11 @@
-// Counts responses with 5xx by client, so that a scanner weighs as much as any other client, however many requests it sends.
-// Clients are hashed into 64 buckets. A round, about a second, samples only one response of each bucket.
+// Counts failed requests by client, so that a scanner weighs little, however many requests it sends. Clients are hashed into
+// 64 buckets. A round lasts from 50 ms to a second, and samples only one response of each bucket.
 
 /// The sampled responses of one round, with a bit for each bucket of clients.
 package struct ResponseSample: Equatable, Sendable {
+  /// Fewer clients than these decide nothing for the others.
+  package static let severalClients: Int = 4
+
   package private(set) var seen: UInt64
   package private(set) var failed: UInt64
 
@@ -20,7 +23,11 @@ package struct ResponseSample: Equatable, Sendable {
     seen |= other.seen
   }
 
-  var share: ErrorShare { ErrorShare(failed: failed.nonzeroBitCount, total: seen.nonzeroBitCount) }
+  var passed: UInt64 { seen & ~failed }
+
+  func share(among clients: UInt64 = .max) -> ErrorShare {
+    ErrorShare(failed: (failed & clients).nonzeroBitCount, total: (seen & clients).nonzeroBitCount)
+  }
 }
 
 /// The failed ones among some responses or clients.
@@ -50,6 +57,26 @@ package struct ErrorShare: Equatable, Sendable {
   }
 }
 
+/// The errors of one window by response and by client, and those of its latest round.
+struct ErrorEvidence {
+  var responses: ErrorShare = ErrorShare()
+  var clients: ErrorShare = ErrorShare()
+  var latest: ErrorShare = ErrorShare()
+
+  /// The errors outnumber the good responses by three standard deviations, which takes at least nine errors.
+  /// With the busiest client, which the evidence leaves out, several clients are needed.
+  var isMostlyFailing: Bool {
+    latest.isMajority && Double(2 * responses.failed - responses.total) >= 3 * Double(responses.total).squareRoot()
+      && clients.isMajority && clients.failed >= ResponseSample.severalClients - 1
+  }
+
+  func combined(with other: Self, by operation: (ErrorShare, ErrorShare) -> ErrorShare) -> Self {
+    Self(
+      responses: operation(responses, other.responses), clients: operation(clients, other.clients),
+      latest: operation(latest, other.latest))
+  }
+}
+
 /// The samples of one window.
 struct ErrorTally: Sendable {
   /// A client counts as failing from this share of errors on.
@@ -57,13 +84,24 @@ struct ErrorTally: Sendable {
 
   /// Empty until the first response.
   private var buckets: [ErrorShare] = []
-  private(set) var responses = ErrorShare()
-  private(set) var clients = ErrorShare()
+  private var responses = ErrorShare()
+  private var clients = ErrorShare()
+
+  /// The bucket with the most responses.
+  var busiestClient: Int { buckets.indices.max { buckets[$0].total < buckets[$1].total } ?? 0 }
+
+  /// Every verdict leaves out the busiest client, whose errors could blame a server, and whose successes could shield one.
+  func evidence(latest: [ResponseSample], without client: Int) -> ErrorEvidence {
+    let own: ErrorShare = buckets.isEmpty ? ErrorShare() : buckets[client]
+    return ErrorEvidence(
+      responses: responses - own, clients: clients - Self.vote(own),
+      latest: latest.reduce(ErrorShare()) { $0 + $1.share(among: ~(1 << UInt64(client))) })
+  }
 
   mutating func add(_ sample: ResponseSample) {
     if sample.seen == 0 { return }
     if buckets.isEmpty { buckets = Array(repeating: ErrorShare(), count: UInt64.bitWidth) }
-    responses = responses + sample.share
+    responses = responses + sample.share()
     var rest = sample.seen
     while rest != 0 {
       let bucket = rest.trailingZeroBitCount

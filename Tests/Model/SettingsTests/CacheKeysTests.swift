@@ -26,12 +26,19 @@ import Testing
     ("respond: {body: x}, cache: yes", "has no effect"),
     ("pool: app, cache: {ignore_cookies: [\"*\"]}", "the name of a cookie"),
     ("pool: app, cache: {ignore_headers: [Auth*]}", "identifies a user"),
+    ("pool: app, cache: {ignore_query: [\"a[]\"]}", "utm_*"),
     ("pool: app, cache: {only: [blog]}", "/blog/*"),
     ("pool: app, cache: {warm: [www.example.org]}", "https://www.example.org/"),
     ("pool: app, cache: {last_good: 1m, warm_every: 1m}", "half of last_good"),
   ])
   func `refuse what cannot work or would leak`(_ route: String, _ words: String) {
     #expect(errors(file(route)).joined().contains(words))
+  }
+
+  @Test(
+    arguments: [("{}", nil), ("{ignore_query: []}", []), ("{ignore_query: mc_*}", ["mc_*"])] as [(String, [String]?)])
+  func `replace the tracking parameters`(_ cache: String, _ names: [String]?) throws {
+    #expect(try parse(file("pool: app, cache: \(cache)")).listeners[0].routes[0].cache?.ignoreQuery == names)
   }
 
   @Test func `refuse a largest response that crowds the others out`() {

@@ -108,11 +108,13 @@ struct RegistryTests {
     var registry = ServerRegistry(now: start, seed: 1)
     let layout = Layout(servers: [[0, 1]])
     func configure(_ configuration: BalancerConfiguration, _ layout: Layout) {
-      _ = registry.configure(configuration, layout, failures: shared.failures, now: start)
+      _ = registry.configure(configuration, layout, failures: shared.failedConnections, now: start)
     }
     func fail(_ count: UInt32) -> [Int] {
-      shared.serverLoads[0].failures.wrappingAdd(count, ordering: .relaxed)
-      return registry.takeFailures(shared, listeners: [], requests: { _ in 0 }, now: start).map(\.index)
+      let total = shared.serverLoads[0].failedConnections.wrappingAdd(count, ordering: .relaxed).newValue
+      return registry.servers[0]?.takeFailures(
+        last: .refused, unanswered: 1, connections: total, requests: 0, now: start) == true
+        ? [0] : []
     }
     configure(watched, layout)
     #expect(fail(4).isEmpty)

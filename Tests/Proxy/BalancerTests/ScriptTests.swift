@@ -232,7 +232,8 @@ import Testing
       return RegisteredServer(
         sharedPool: SharedPool(pool), configuration: pool.servers[0],
         health: HealthState(uncheckedSince: Instant(nanoseconds: 0)),
-        probe: HealthProbe(pool.servers[0], pool, scripts: scripts, sockets: CheckSockets()))
+        probe: HealthProbe(pool.servers[0], pool, scripts: scripts, sockets: CheckSockets()),
+        traffic: ServerTraffic(pool))
     }
     let now = Clock.monotonic
     let hanging = ScriptRun(board)

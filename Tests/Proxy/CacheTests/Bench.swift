@@ -9,6 +9,8 @@ final class Bench {
   let store = CopyStore(seed: (1, 2))
   var now = Instant(nanoseconds: 1_000_000_000)
   var pool: UInt64 = 1
+  var client: UInt64 = 1
+  var isWarming = false
   /// The time that the application takes for a response.
   var delay = TimeSpan.zero
   let rule: CacheRule
@@ -16,13 +18,13 @@ final class Bench {
   init(memory: Int = 1 << 20, isForced: Bool = false) {
     rule = CacheRule(
       route: 7, lifetime: .seconds(3600), isForced: isForced, ignoredHeaders: ["X-Trace-*"], ignoredCookies: ["_ga*"],
-      clientHeaders: ["X-Real-IP"], keep: lasting)
+      ignoredParameters: ["utm_*", "fbclid"], clientHeaders: ["X-Real-IP"], keep: lasting)
     store.setLimits(memory: memory, largest: memory / 16)
   }
 
   struct Request {
-    let key: CacheKey
-    let lines: Cache.Text
+    let page: PageRequest
+    let isTracked: Bool
     let use: CacheRule.Use
   }
 
@@ -31,13 +33,16 @@ final class Bench {
     defer { area.deallocate() }
     var (key, lines) = (TextOutput(area, capacity: 4096), TextOutput(area + 4096, capacity: 4096))
     let host = Cache.Text("www.example.org")
-    Array(target.utf8).withUnsafeBufferPointer {
-      CacheKey.begin(route: rule.route, isSecure: true, host: host, target: $0, in: &key)
+    let isTracked = Array(target.utf8).withUnsafeBufferPointer {
+      CacheKey.begin(rule, port: 0, isSecure: true, host: host, target: $0, in: &key)
     }
     return head("GET / HTTP/1.1", headers).withUnsafeBufferPointer { text in
       let origin = PageOrigin(host: host, isSecure: true)
-      let use = rule.read(HeadFields(text), origin: origin, ownCookies: nil, key: &key, lines: &lines)
-      return body(Request(key: CacheKey(key.text), lines: lines.text, use: use))
+      let use = rule.read(HeadFields(text), origin: origin, key: &key, lines: &lines)
+      let page = PageRequest(
+        key: CacheKey(key.text), lines: lines.text, pool: pool, client: client, began: now - delay, isWarming: isWarming
+      )
+      return body(Request(page: page, isTracked: isTracked, use: use))
     }
   }
 
@@ -57,20 +62,18 @@ final class Bench {
         switch rule.judge(status: status, framing: .counted, HeadFields(text)) {
         case .skip(let skip): return skip.words
         case .renew:
-          store.renew(request.key, request: request.lines, response: HeadFields(text), pool: pool, now: now)
+          store.renew(request.page, response: HeadFields(text), by: rule, now: now)
           return nil
         case .delete(let skip):
-          store.delete(request.key, isRefusal: status == 401 || status == 403, now: now)
+          _ = store.delete(request.page.key, isRefusal: status == 401 || status == 403, now: now)
           return skip.words
-        case .store(let coding):
-          guard
-            let claim = store.claim(
-              request.key, request: request.lines, coding: coding, pool: pool, requestedAt: now - delay, now: now)
-          else { return nil }
+        case .store(let coding, let largestAge):
+          guard let claim = store.claim(request.page, coding: coding, now: now) else { return nil }
           do throws(Capture.Failure) {
-            let variant = Variant(response: HeadFields(text), coding: coding, request: request.lines, pool: pool)
+            let variant = Variant(response: HeadFields(text), coding: coding, request: request.page.lines, pool: pool)
             let length = isChunked ? -1 : Int64(body.utf8.count)
-            let capture = try Capture(claim, head: text, length: length, variant: variant, now: now)
+            let capture = try Capture(
+              claim, head: text, length: length, variant: variant, largestAge: largestAge, now: now)
             let bytes = lastingCopy(body)
             defer { bytes.deallocate() }
             try capture.append(bytes)
@@ -82,10 +85,12 @@ final class Bench {
     }
   }
 
-  func copy(_ target: String = "/", for request: [String] = []) -> Copy? {
+  func copy(_ target: String = "/", for request: [String] = [], after failure: CopyStore.Failure = .outage)
+    -> Copy?
+  {
     with(target, request) { request in
       if case .none = request.use { return nil }
-      return store.copy(of: request.key, request: request.lines, pool: pool, lifetime: rule.lifetime, now: now)
+      return store.copy(for: request.page, after: failure, lifetime: rule.lifetime, now: now)
     }
   }
 
@@ -93,11 +98,23 @@ final class Bench {
     copy(target, for: request).map { copy in withExtendedLifetime(copy) { String(decoding: copy.body, as: UTF8.self) } }
   }
 
+  /// A successful DELETE, here or `age` ago on another member.
+  func change(_ target: String, age: TimeSpan = .zero) {
+    now = now + .milliseconds(1)
+    _ = store.outdate(with(target, []) { $0.page.key.urlID }, at: now - age)
+  }
+
   func awaitRefresh() { now = now + CopyStore.refreshInterval }
 
   private func head(_ first: String, _ headers: [String]) -> [UInt8] {
     Array((([first] + headers).map { $0 + "\r\n" }.joined() + "\r\n").utf8)
   }
+}
+
+extension CopyStore.Failure {
+  static var outage: Self { Self(couldRefresh: false, isForwarded: true, isOutage: true) }
+  static var anonymous: Self { Self(couldRefresh: true, isForwarded: true, isOutage: false) }
+  static var personal: Self { Self(couldRefresh: false, isForwarded: true, isOutage: false) }
 }
 
 func lastingCopy(_ text: String) -> Cache.Text {

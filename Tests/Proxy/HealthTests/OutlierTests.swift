@@ -8,10 +8,10 @@ import Testing
 private struct Site {
   typealias Failure = (_ member: Int, _ client: Int, _ random: inout SeededRandom) -> Bool
 
-  var group = OutlierGroup()
+  var group = EjectionGroup()
   var errors = PoolErrors()
   var settings: PassiveSettings? = PassiveSettings()
-  var roles: [OutlierGroup.Member.Role]
+  var roles: [EjectionGroup.Member.Role]
   var clientCount = 40
   var rate = 50
   /// Client 0 sends this many further requests a second.
@@ -33,7 +33,7 @@ private struct Site {
 
   var ejected: [Int] { weights.indices.filter { group.isEjected(UInt64($0)) } }
 
-  func state(_ member: Int) -> OutlierGroup.Finding.State? { group.findings[UInt64(member)]?.state }
+  func state(_ member: Int) -> EjectionGroup.Finding.State? { group.findings[UInt64(member)]?.state }
 
   mutating func run(seconds: Int, _ fails: Failure) {
     for _ in 0..<seconds {
@@ -52,7 +52,7 @@ private struct Site {
       let now = Instant(nanoseconds: 0) + TimeSpan.seconds(1) * second
       let samples = bits.map { ResponseSample(seen: $0.seen, failed: $0.failed) }
       let members = weights.indices.map {
-        OutlierGroup.Member(
+        EjectionGroup.Member(
           identity: UInt64($0), role: roles[$0], weight: weights[$0], settings: settings, sample: samples[$0])
       }
       group.judge(members, window: .seconds(10), now: now)
@@ -152,7 +152,11 @@ struct OutlierTests {
     site.run(seconds: 10) { _, _, _ in true }
     #expect(site.everNamed.isEmpty && site.errors.share?.percent == 100)
     site.run(seconds: 15) { _, _, _ in false }
-    #expect(site.everNamed.isEmpty && site.errors.isIdle && site.group.isIdle)
+    #expect(site.everNamed.isEmpty && site.errors.isIdle)
+    site.rate = 0
+    site.scannerRate = 0
+    site.run(seconds: 60) { _, _, _ in false }
+    #expect(site.group.isIdle)
   }
 
   @Test func `ejections in a row grow longer, and a good trial ends the finding`() {
@@ -164,7 +168,7 @@ struct OutlierTests {
       #expect(site.state(1) == .onTrial)
     }
     site.run(seconds: 11) { _, _, _ in false }
-    #expect(site.group.isIdle)
+    #expect(site.group.findings.isEmpty)
     #expect(site.seconds(until: 1, broken) != nil)
     #expect(site.seconds(until: 1, isEjected: false, limit: 100, broken) == 30)
   }
@@ -195,7 +199,7 @@ struct OutlierTests {
   }
 
   @Test func `an ejection ends when the last peer goes, and a restart clears the finding`() {
-    for (gone, state) in [(0, OutlierGroup.Finding.State.onTrial), (1, nil)] {
+    for (gone, state) in [(0, EjectionGroup.Finding.State.onTrial), (1, nil)] {
       var site = Site.withCanary()
       #expect(site.seconds(until: 1) { member, _, _ in member == 1 } != nil)
       (site.roles[gone], site.rate) = (.absent, 0)

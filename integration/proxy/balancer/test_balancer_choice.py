@@ -504,13 +504,15 @@ def test_live_failures_eject_a_server_for_a_while_and_say_why():
     servers = [server("bad", bad.at), server("good", http_backend("good").at)]
     pools = [pool("app", servers, passive=(5, 10, 1.5, 50), budget=100)]
     with run(pools) as balancer, Client(balancer.port) as client:
-        for _ in range(40):
+        for _ in range(80):
             assert client.get()[0] == 200
-            time.sleep(0.01)
+            time.sleep(0.06)
+            if balancer.changes[-1:] and balancer.changes[-1]["state"] == "down":
+                break
         balancer.wait_state("app", "bad", "down", 2)
-        assert 5 <= len(bad.requests) <= 8
+        assert 16 <= len(bad.requests) <= 24
         seen = balancer.server("app", "bad")["lastCheck"]
-        assert "ejected for" in seen and "5 failures" in seen and "connection lost" in seen
+        assert "ejected for" in seen and "in a row" in seen and "connection lost" in seen
         change = [item for item in balancer.changes if item["server"] == "bad"][-1]
         assert change["state"] == "down" and "live traffic" in change["cause"]
         state["broken"] = False
@@ -522,21 +524,23 @@ def test_at_most_a_share_of_the_servers_is_ejected():
     def handler(connection, backend):
         connection.recv(1000)
 
-    backends = [Backend(handler) for _ in range(4)]
+    backends = [*(Backend(handler) for _ in range(3)), http_backend("good")]
     servers = [server(f"s{index}", item.at) for index, item in enumerate(backends)]
-    with run([pool("app", servers, passive=(3, 10, 30, 50))]) as balancer, Client(balancer.port) as client:
-        for _ in range(60):
-            assert client.get()[0] in (502, 503)
+    with run([pool("app", servers, passive=(3, 10, 30, 50), attempts=0)]) as balancer:
+        for source in range(1, 200):
+            with Client(balancer.port, source=f"127.0.0.{source}") as client:
+                assert client.get()[0] in (200, 502)
             time.sleep(0.005)
         states = [item["state"] for item in balancer.fresh_status()["pools"][0]["servers"]]
-        assert sorted(states) == ["down", "down", "up", "up"]
+        assert sorted(states) == ["down", "down", "up", "up"] and states[3] == "up"
 
 
 def test_checks_that_see_a_recovery_end_an_ejection():
     with Farm(3, lambda name, first: b"nonsense\r\n\r\n" if name == "s0" and state["broken"] else None,
               passive=(3, 10, 60, 50)) as farm:  # fmt: skip
-        for _ in range(30):
-            farm.ask()
+        for source in range(1, 60):
+            farm.ask(source=f"127.0.0.{source}")
+            time.sleep(0.005)
         farm.balancer.wait_state("app", "s0", "down")
         state["broken"] = False
         farm.health["s0"] = 500

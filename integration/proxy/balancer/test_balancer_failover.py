@@ -68,6 +68,7 @@ def test_an_ejected_server_is_the_last_resort(affinity):
         for source in range(1, 60):
             with Client(balancer.port, source=f"127.0.0.{source}") as client:
                 assert client.get()[0] == 200
+            time.sleep(0.005)
         balancer.wait_state("app", "bad", "down", 5)
         assert "ejected for" in balancer.server("app", "bad")["lastCheck"]
         state["broken"] = False
@@ -83,9 +84,8 @@ def test_an_ejected_server_is_the_last_resort(affinity):
                 assert "set-cookie" not in answer, "its cookie is as good as any"
         # Connections to it are used again, as there may be much to do.
         assert len(bad.connections) < 40
-        server_of = balancer.server("app", "bad")
-        assert server_of["state"] == "down", "nobody is to rely on it"
-        assert server_of["lastCheck"].startswith("in use as the last resort, ejected for"), server_of
+        balancer.wait_state("app", "bad", "up", 5)
+        assert "ended early" in balancer.changes[-1]["cause"]
 
 
 def test_the_last_server_that_is_up_is_not_ejected():
@@ -159,8 +159,9 @@ def test_a_backup_that_is_up_comes_before_an_ejected_server():
     with run([pool("app", servers, passive=(5, 10, 60, 50), check=check)]) as balancer, Client(balancer.port) as client:
         for name, standing in (("bad", "up"), ("first", "up"), ("backup", "backup")):
             balancer.wait_state("app", name, standing)
-        for _ in range(30):
+        for _ in range(50):
             assert client.get()[0] == 200
+            time.sleep(0.06)
         balancer.wait_state("app", "bad", "down", 5)
         state["broken"] = False
         first.close()

@@ -153,9 +153,10 @@ def test_what_clients_do_is_held_against_no_server(kind):
     backends = [Backend(handler), Backend(handler)]
     with Balancer(
         [listener("web", ["127.0.0.1:0"], "app")],
-        [pool("app", [server(f"s{place}", item.at) for place, item in enumerate(backends)], passive=(3, 10, 30, 50), response=2)],
+        [pool("app", [server(f"s{place}", item.at, backup=place == 1) for place, item in enumerate(backends)],
+              passive=(3, 10, 30, 50), response=2)],
     ) as balancer:
-        clients = [Client(balancer.port) for _ in range(6)]
+        clients = [Client(balancer.port, source=f"127.0.0.{source}") for source in range(1, 9)]
         for client in clients:
             if kind == "body":
                 client.send("POST /slow HTTP/1.1\r\nHost: t\r\nContent-Length: 100\r\n\r\nx")
@@ -171,7 +172,7 @@ def test_what_clients_do_is_held_against_no_server(kind):
             client.close()
         time.sleep(0.5)
         states = [item["state"] for item in balancer.status["pools"][0]["servers"]]
-        assert states == ["up", "up"], balancer.status["pools"]
+        assert states == ["up", "backup"], balancer.status["pools"]
 
 
 @pytest.mark.parametrize("kind", ["body", "answer"])
@@ -187,10 +188,10 @@ def test_a_server_that_fails_by_itself_is_ejected_all_the_same(kind):
     bad, good = Backend(failing), Backend(failing)
     with Balancer(
         [listener("web", ["127.0.0.1:0"], "app")],
-        [pool("app", [server("s0", bad.at), server("s1", good.at)], passive=(3, 10, 30, 50))],
+        [pool("app", [server("s0", bad.at), server("s1", good.at, backup=True)], passive=(3, 10, 30, 50))],
     ) as balancer:
-        for _ in range(10):
-            with contextlib.suppress(OSError, EOFError), Client(balancer.port) as client:
+        for source in range(1, 7):
+            with contextlib.suppress(OSError, EOFError), Client(balancer.port, source=f"127.0.0.{source}") as client:
                 if kind == "body":
                     client.send("POST / HTTP/1.1\r\nHost: t\r\nContent-Length: 20000\r\n\r\n")
                     time.sleep(0.03)

@@ -20,7 +20,7 @@ CASES = {
     "mutestream": ("h2", [], None, False),
 }
 PORTS = {"http1": 8080, "h2": 8090}
-COUNT = 6
+COUNT = 8
 
 
 def last_words(path):
@@ -47,14 +47,16 @@ def standing():
     with Site() as site:
         site.serve(8080, quiet_http1)
         site.serve(8090, http2_server(quiet_http2))
-        yield site.start(f'listeners:\n  web: {{bind: ["*:443"], tls: {{certificates: [$dir/www.pem]}}, routes: [{routes}]}}\n'
+        yield site.start(f'listeners:\n  web: {{bind: ["*:443"], tls: {{certificates: [$dir/www.pem]}}, routes: [{routes}],\n'
+                         "    forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for}}\n"
                          f"pools:\n{pools}")
 
 
 @pytest.mark.parametrize("name", CASES)
 def test_quiet_streams_and_calls_eject_no_server_and_missing_responses_do(site, name):
     (_, fields, _, stays), client = CASES[name], dial(site)
-    for stream in [client.open(f"/{name}", "POST", fields) for _ in range(COUNT)]:
+    senders = [[*fields, ("x-forwarded-for", f"198.51.100.{last}")] for last in range(COUNT)]
+    for stream in [client.open(f"/{name}", "POST", own) for own in senders]:
         assert client.outcome(stream).reset or stream.status == 504
 
     def server():

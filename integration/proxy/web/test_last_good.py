@@ -101,7 +101,8 @@ def test_a_copy_replaces_each_kind_of_failure(site, application, ask):
         copy = ask("/page")
         assert (copy.status, copy.body) == (200, good), application.failure
         assert (copy.get("cache-control"), copy.get("set-cookie"), copy.get("age").isdigit()) == ("no-store", "", True)
-        assert copy.get("cache-status").startswith("afloat; hit")
+        status = "" if application.failure == "close" else f"; fwd-status={application.failure}"
+        assert copy.get("cache-status") == f"afloat; fwd=stale{status}; detail=last-good"
     application.failure = 500
     assert ask("/page", method="HEAD").get("content-length") == str(len(good))
     assert [ask("/page", method="POST").status, ask("/page?other").status, ask("/page", host="shop.example.org").status] == [500] * 3
@@ -115,12 +116,13 @@ def test_a_timeout_and_an_empty_pool_get_the_copy_and_the_status_says_so(site, a
     good = get(wire, "/late")[1]
     application.failure = "hang"
     assert get(wire, "/late")[1] == good
-    wait_until(lambda: "pool_on_copies" in [one["code"] for one in site.agent.query("status")["conditions"]], 10, "the condition")
     assert figures(site)["endings"]["last_good_copy"] > 0
     maintenance(site, "maint")
     try:
         wire.send(request("/late") + request("/unknown") + request("/late"))
         assert [wire.response()[1] for _ in range(3)] == [good, b"sorry", good]
+        assert get(wire, "/late", "Cookie: id=ann\r\n")[0].get("cache-status") == "afloat; hit; detail=last-good"
+        wait_until(lambda: "pool_on_copies" in [one["code"] for one in site.agent.query("status")["conditions"]], 10, "the condition")
     finally:
         maintenance(site, "ready")
 

@@ -1,6 +1,7 @@
-"""Last good copies in a cluster, as Chromium sees them: after the application's death, after a move of the VIP, and after a purge."""
+"""Last good copies in a cluster, as Chromium sees them: after the application's death, after a move of the VIP, and after deletions."""
 
 import base64
+from contextlib import closing
 
 from lab import Cluster, wait_until
 from lab.agent import VIP
@@ -62,3 +63,34 @@ def test_visitors_see_their_pages_while_the_application_is_dead(stage):
     assert copies(holder) > 0
     lan.restore(holder.host)
     wait_until(lambda: copies(holder) == 0, 30, "the purge on the returning member", every=0.5)
+
+
+def test_a_deletion_holds_on_every_member_also_on_one_that_was_cut_off(stage):
+    lan, statuses = stage.lan(nodes=3, backends=1), {}
+
+    def respond_briefly(_server, wire, head, _body):
+        wire.send(f"HTTP/1.1 {statuses.get(head.first.split()[1], 200)} X\r\nContent-Length: 4\r\n\r\npage")
+
+    application = Server(lan.backends[0], request_loop(respond_briefly))
+    cluster = Cluster(lan, backends=[type("Backend", (), {"name": "b1", "address": application.address})], heartbeat="100ms",
+                      listener='{bind: ["*:80"], routes: [{pool: app, cache: yes}]}')
+    stage.item.clusters.append(cluster)
+    editor = cluster.start().wait_for_holder()
+    near, far = (agent for agent in cluster.agents if agent is not editor)
+
+    def status(agent, target, fields="", method="GET"):
+        with closing(Wire(lan.client.connect(agent.host.address, 80))) as wire:
+            return get(wire, target, fields, method=method)[0].status
+
+    wait_until(lambda: all((agent.query("status") or {}).get("verdict") == "OK" for agent in cluster.agents), 30, "the cluster")
+    assert {status(agent, target) for agent in (near, far) for target in ("/deleted", "/withdrawn", "/stays")} == {200}
+    lan.silence(far.host)
+    wait_until(lambda: editor.query("status")["verdict"] != "OK", 20, "the loss")
+    statuses["/withdrawn"] = 404
+    assert [status(editor, "/deleted", "Cookie: id=ann\r\n", "DELETE"), status(editor, "/withdrawn")] == [200, 404]
+    statuses.update(dict.fromkeys(("/deleted", "/withdrawn", "/stays"), 503))
+    lan.restore(far.host)
+    for agent in near, far:
+        wait_until(lambda agent=agent: min(status(agent, target) for target in ("/deleted", "/withdrawn")) > 500, 30, "the deletions")
+        assert status(agent, "/stays") == 200
+    application.close()

@@ -49,7 +49,7 @@ extension Verdict {
     for (name, cause) in failing.prefix(APIZoneSummary.maximumNamedCount) {
       add(
         .serverFailing, .server(name, of: pool.name),
-        "server \(pool.name)/\(name) fails requests (\(cause)), but stays in use because its pool has too few other servers"
+        "server \(pool.name)/\(name) fails requests (\(cause)), but stays in use because too few other servers of its pool work"
       )
     }
   }

@@ -33,10 +33,11 @@ export function judge({ phase, status, traffic }) {
   const matching = (test) => status.conditions.filter(test);
   const faults = [
     ...matching((one) => !isWarning(one) && !isMargin(one)).sort((one, other) => rank(one) - rank(other)),
-    ...status.pools.filter((pool) => !hasErrorCondition(pool, status)).flatMap((pool) => failingServers(pool, traffic)).map((message) => ({ message })),
     ...matching(standsOut),
   ];
-  const findings = { faults, warnings: matching((one) => isWarning(one) && !standsOut(one)).map(inWords) };
+  // One client can cause these errors, so they only warn.
+  const errors = status.pools.filter((pool) => !hasErrorCondition(pool, status)).flatMap((pool) => failingServers(pool, traffic));
+  const findings = { faults, warnings: [...errors, ...matching((one) => isWarning(one) && !standsOut(one)).map(inWords)] };
   if (status.verdict === "OK" && faults.length) return { tone: "warn", title: "Needs attention", ...findings };
   return { tone: { OK: "good", DEGRADED: "warn" }[status.verdict] ?? "bad", title: status.verdict, ...findings };
 }

@@ -37,6 +37,7 @@ struct Assembly {
     (context, supervisor, parts) = try await Self.makeFeatures(
       features, file, options, directories, certificates, logger)
     parts.append(CacheController(context, supervisor: supervisor))
+    parts.append(DeletionRelay(context, supervisor: supervisor))
 
     member = context.cluster.map { [context] in
       ClusterParts(

@@ -113,6 +113,7 @@ extension SupervisorLoop {
         level: isEjected ? .warning : .info)
     case .namesTaken: supervisor.unconfirmedNames.withLock { $0 = nil }
     case .proofWanted: notify(.proofWanted)
+    case .pagesDeleted(let ids): notify(.pagesDeleted(ids))
     case .figures(let answer, let token): questions.figures.answer(token, with: answer)
     case .cache(let result, let token): questions.cache.answer(token, with: result)
     case .quietened(let token):

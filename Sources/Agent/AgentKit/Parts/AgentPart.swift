@@ -118,4 +118,6 @@ package enum ChildNotice: Sendable {
   case lease(service: String, number: UInt64)
   /// The name server waits for a sign of life of another site.
   case proofWanted
+  /// See `PageDeletion.id`.
+  case pagesDeleted([UInt64])
 }

@@ -65,7 +65,7 @@ final class CacheManager {
       listener.routes.compactMap { route -> CachingRoute? in
         guard let own = route.cache, case .pool(let pool) = route.action else { return nil }
         return CachingRoute(
-          identity: route.cacheIdentity(in: listener.name), pool: pool,
+          identity: route.cacheIdentity(in: listener), pool: pool,
           pages: own.warm.map { WarmPage(listener: listener.name, url: $0, every: own.warmEvery) })
       }
     }
@@ -79,10 +79,22 @@ final class CacheManager {
     } catch { warmerFailure = error.description }
   }
 
-  /// Nil: the result follows as a report.
+  /// The pages that the other members should hear of; nil if there is none.
+  func takeDeletions(now: Instant) -> [UInt64]? {
+    let ids: [UInt64] = cache.takeDeletions()
+    warmer?.refresh(ids, now: now)
+    return ids.isEmpty ? nil : ids
+  }
+
+  /// Nil: the result follows as a report, or the request has none.
   func handle(_ request: CacheRequest, token: UInt64) -> CacheResult? {
     switch request {
     case .fetch(let url): return fetch(url, token: token)
+    case .outdate(let pages):
+      let now: Instant = Clock.monotonic
+      let known: [UInt64] = pages.filter { cache.store.outdate($0.id, at: now - $0.age) }.map(\.id)
+      warmer?.refresh(known, now: now)
+      return nil
     case .purge(let url):
       let now: Instant = Clock.monotonic
       let (host, target): ([UInt8], [UInt8]) = (Array((url?.host ?? "").utf8), Array((url?.target ?? "").utf8))

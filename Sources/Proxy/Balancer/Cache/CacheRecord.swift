@@ -10,6 +10,8 @@ struct CacheRecord {
   let rule: CacheRule
   /// The parts of the client's request that the route passes on in headers. They belong to the key.
   let keyParts: TemplateParts
+  /// The listener's ports, except the first one with TLS and the first one without. A server may show more on them.
+  let furtherPorts: UnsafeBufferPointer<ClosedRange<UInt16>>
 }
 
 extension RouteBuilder {
@@ -21,19 +23,39 @@ extension RouteBuilder {
     let clientHeader: [String] = listener.forwardedClient.map { [$0] } ?? []
     let templated: [FieldText] = (route.requestFields.set + route.requestFields.add).filter { $0.isTemplate == true }
     let rule: CacheRule = CacheRule(
-      route: route.cacheIdentity(in: listener.name), lifetime: cache.lastGood, isForced: cache.force,
-      ignoredHeaders: cache.ignoreHeaders + clientHeader, ignoredCookies: cache.ignoreCookies, paths: cache.only,
+      route: route.cacheIdentity(in: listener), lifetime: cache.lastGood, isForced: cache.force,
+      ignoredHeaders: cache.ignoreHeaders + clientHeader,
+      ignoredCookies: cache.ignoreCookies + route.shares.compactMap { cookies[$0.pool] },
+      ignoredParameters: cache.ignoreQuery ?? CacheConfiguration.trackingParameters, paths: cache.only,
       clientHeaders: templated.map(\.name) + clientHeader, keep: texts)
     let parts: TemplateParts = memory.keep(requestLines.filter { $0.placeholder?.stage == .head })
-    return memory.keep([CacheRecord(rule: rule, keyParts: parts)]).baseAddress
+    return memory.keep([CacheRecord(rule: rule, keyParts: parts, furtherPorts: memory.keep(listener.furtherPorts))])
+      .baseAddress
+  }
+}
+
+extension ListenerConfiguration {
+  /// The first port without TLS, and the first one with it.
+  fileprivate var usualPorts: [UInt16] {
+    let secure: [UInt16] = tls?.ports ?? []
+    return [bind.map(\.port).first { !secure.contains($0) }, secure.first].compactMap(\.self)
+  }
+
+  fileprivate var furtherPorts: [ClosedRange<UInt16>] {
+    Set(bind.map(\.port)).subtracting(usualPorts).sorted().reduce(into: []) { ranges, port in
+      let start: UInt16? = ranges.last?.upperBound == port &- 1 ? ranges.removeLast().lowerBound : nil
+      ranges.append((start ?? port)...port)
+    }
   }
 }
 
 extension RouteConfiguration {
   /// A hash of the route without the settings that leave its copies valid. So a later setting counts unless it is listed here.
-  func cacheIdentity(in listener: String) -> UInt64 {
+  func cacheIdentity(in listener: ListenerConfiguration) -> UInt64 {
     var route: Self = self
-    (route.name, route.action, route.split, route.rateLimit) = (listener, .pool(""), nil, nil)
+    (route.name, route.action, route.split, route.rateLimit) = (
+      "\(listener.name) \(listener.usualPorts)", .pool(""), nil, nil
+    )
     (route.responseFields, route.onResponse, route.locationRewrites) = (FieldEdits(), nil, nil)
     (route.compress, route.log) = (nil, nil)
     route.cache?.lastGood = .zero
@@ -45,13 +67,13 @@ extension RouteConfiguration {
 }
 
 extension BalancerConfiguration {
-  /// The affinity cookies that the balancer sets itself. They identify a server, not a user.
-  var ownCookies: [String] {
-    var (own, ofServers): (Set<String>, Set<String>) = ([], [])
+  /// By pool: the affinity cookies that the balancer sets itself. They identify a server, not a user.
+  var ownCookies: [String: String] {
+    var (own, ofServers): ([String: String], Set<String>) = ([:], [])
     for pool in pools {
       guard case .cookie(let name, _, _, _) = pool.affinity else { continue }
-      if pool.cookieSetByServer == true { ofServers.insert(name) } else { own.insert(name) }
+      if pool.cookieSetByServer == true { ofServers.insert(name) } else { own[pool.name] = name }
     }
-    return Array(own.subtracting(ofServers))
+    return own.filter { !ofServers.contains($0.value) }
   }
 }

@@ -2,6 +2,7 @@
 
 internal import Cache
 internal import Control
+internal import Health
 internal import Primitives
 internal import Synchronization
 
@@ -19,6 +20,14 @@ final class SharedCache: Sendable {
     var seenAt: Instant
   }
 
+  /// The recent failures of one pool that got copies.
+  private struct Served {
+    /// The last failure that no request can have provoked.
+    var certainAt: Instant = Instant(nanoseconds: .min / 2)
+    /// The others, by the buckets of `ResponseSample`.
+    var clients: [UInt64: Instant] = [:]
+  }
+
   private static let sampleInterval: TimeSpan = .milliseconds(100)
   /// A further reason replaces the rarest.
   private static let largestSampleCount: Int = 16
@@ -30,7 +39,8 @@ final class SharedCache: Sendable {
   private let nextSample: Atomic<Int64> = Atomic(0)
   private let samples: Mutex<[Sample]> = Mutex([])
   /// By the hash of the pool's name.
-  private let servedAt: Mutex<[UInt64: Instant]> = Mutex([:])
+  private let served: Mutex<[UInt64: Served]> = Mutex([:])
+  private let deletions: Mutex<DeletionQueue> = Mutex(DeletionQueue())
   /// By the visit's number; only those in progress.
   private let visits: Mutex<[UInt16: VisitOutcome?]> = Mutex([:])
   private let lastVisit: Atomic<UInt16> = Atomic(0)
@@ -67,14 +77,37 @@ final class SharedCache: Sendable {
 
   // MARK: Failing pools
 
-  func noteServed(pool: UInt64, now: Instant) { servedAt.withLock { $0[pool] = now } }
-
-  func failingPools(now: Instant) -> [UInt64] {
-    servedAt.withLock { pools in
-      pools = pools.filter { now - $0.value <= Self.failureLifetime }
-      return Array(pools.keys)
+  /// `client` is nil if its request cannot have provoked the failure.
+  func noteServed(pool: UInt64, client: UInt64?, now: Instant) {
+    served.withLock { pools in
+      if let client {
+        pools[pool, default: Served()].clients[client] = now
+      } else {
+        pools[pool, default: Served()].certainAt = now
+      }
     }
   }
+
+  func failingPools(now: Instant) -> [UInt64] {
+    served.withLock { pools in
+      pools = pools.compactMapValues { pool in
+        let clients: [UInt64: Instant] = pool.clients.filter { now - $0.value <= Self.failureLifetime }
+        return clients.isEmpty && now - pool.certainAt > Self.failureLifetime
+          ? nil : Served(certainAt: pool.certainAt, clients: clients)
+      }
+      return pools.filter {
+        now - $0.value.certainAt <= Self.failureLifetime || $0.value.clients.count >= ResponseSample.severalClients
+      }.map(\.key)
+    }
+  }
+
+  // MARK: Deletions
+
+  func announce(_ id: UInt64, client: UInt64, hadCopy: Bool) {
+    deletions.withLock { $0.add(id, client: client, hadCopy: hadCopy) }
+  }
+
+  func takeDeletions() -> [UInt64] { deletions.withLock { $0.take() } }
 
   // MARK: Visits
 

@@ -20,6 +20,12 @@ final class Warmer: Sendable {
     var failureCount: Int = 0
     /// The reason why the page has no copy.
     var reason: String?
+    /// See `Copy.ids`.
+    var ids: [UInt64] = []
+    /// A deletion makes the page due, but not before this time.
+    var earliest: Instant = Instant(nanoseconds: 0)
+    /// A deletion has come since the last fetch began.
+    var isOutdated: Bool = false
   }
 
   private struct State {
@@ -30,6 +36,8 @@ final class Warmer: Sendable {
 
   /// Between two requests. The first one waits too, until the workers have the new configuration.
   private static let pause: TimeSpan = .milliseconds(20)
+  /// Visitors cannot have a page fetched more often.
+  private static let shortestInterval: TimeSpan = .seconds(1)
   /// The first attempts often come before the first health check.
   private static let toleratedFailures: Int = 2
   /// Beyond this, assets that several pages share are fetched for each.
@@ -54,6 +62,19 @@ final class Warmer: Sendable {
       state.generation += 1
       state.pages = [:]
       for page in pages { state.pages[page] = Progress(due: now + Self.pause) }
+    }
+    wakeUp.signal()
+  }
+
+  /// Fetches the pages with these identifiers of `CacheKey` soon.
+  func refresh(_ ids: [UInt64], now: Instant) {
+    if ids.isEmpty { return }
+    let ids: Set<UInt64> = Set(ids)
+    state.withLock { state in
+      for (page, progress) in state.pages where !ids.isDisjoint(with: progress.ids) {
+        state.pages[page]?.due = min(progress.due, max(now, progress.earliest))
+        state.pages[page]?.isOutdated = true
+      }
     }
     wakeUp.signal()
   }
@@ -83,22 +104,35 @@ final class Warmer: Sendable {
       }
       if generation != lastGeneration || fetchedAt.count > Self.largestRememberedCount { fetchedAt = [:] }
       lastGeneration = generation
+      state.withLock { $0.pages[page]?.isOutdated = false }
       let outcome: VisitOutcome = visitor.visit(page.url, on: page.listener)
-      let result: Progress = Self.progress(of: page, after: outcome, failureCount: progress.failureCount)
-      state.withLock { if $0.generation == generation { $0.pages[page] = result } }
+      state.withLock { state in
+        guard state.generation == generation, let before = state.pages[page] else { return }
+        state.pages[page] = Self.progress(of: page, after: outcome, before, now: Clock.monotonic)
+      }
       if case .kept(let copy) = outcome { fetchAssets(of: page, copy, generation: generation, &fetchedAt) }
       Threads.sleep(Self.pause)
     }
   }
 
-  private static func progress(of page: WarmPage, after outcome: VisitOutcome, failureCount: Int) -> Progress {
-    let retry: TimeSpan = BackOff(from: .seconds(1), to: page.every).delay(afterFailures: failureCount)
+  private static func progress(of page: WarmPage, after outcome: VisitOutcome, _ before: Progress, now: Instant)
+    -> Progress
+  {
+    let retry: TimeSpan = BackOff(from: shortestInterval, to: page.every).delay(afterFailures: before.failureCount)
+    var next: Progress = Progress(
+      due: now + retry, failureCount: before.failureCount + 1, ids: before.ids, earliest: now + shortestInterval)
     switch outcome {
-    case .kept: return Progress(due: Clock.monotonic + page.every)
-    case .served: return Progress(due: Clock.monotonic + retry, failureCount: failureCount + 1)
-    case .skipped(let reason):
-      return Progress(due: Clock.monotonic + retry, failureCount: failureCount + 1, reason: reason)
+    case .kept(let copy):
+      // A copy must not expire between two rounds.
+      let every: TimeSpan = min(page.every, copy.lifetime.map { $0 / 2 } ?? page.every)
+      (next.due, next.failureCount, next.ids) = (
+        max(next.earliest, now + every), 0, copy.ids
+      )
+    case .served: break
+    case .skipped(let reason): next.reason = reason
     }
+    if before.isOutdated { next.due = next.earliest }
+    return next
   }
 
   /// Follows the links of the page and of its style sheets, up to `PageLinks.largestCount` in all.

@@ -8,13 +8,25 @@ internal import TLS
 
 /// The part of `ExchangeLayers` for routes with `cache`.
 struct CacheLayer {
+  /// The effect that the response may have on the store.
+  enum Role {
+    case none
+    case stores
+    /// Any success outdates the page.
+    case changes
+    /// Only status 201 to 204 does, because many applications show a page with 200 for any method.
+    case mayChange
+  }
+
+  var role: Role = .none
+  /// See `CacheKey.urlID`.
+  var changedID: UInt64 = 0
   /// Empty unless a copy may be served.
   var key: Buffer = Buffer()
   /// The request's headers, for Vary.
   var lines: Buffer = Buffer()
   /// The hash of the pool that the route has chosen.
   var pool: UInt64 = 0
-  var mayStore: Bool = false
   // The layers' memory is never deinitialised, so both hold their reference by hand.
   var capture: Unmanaged<Capture>?
   /// The copy that is being sent.
@@ -34,10 +46,12 @@ extension Worker {
     var key: TextOutput = TextOutput(scratch + scratchByteCount / 2, capacity: CacheKey.largestByteCount)
     let (host, isSecure): (Text, Bool) = (head.host.text(of: receiveStart), cameByHTTPS(client, head))
     let origin: PageOrigin = PageOrigin(host: host, isSecure: isSecure)
-    CacheKey.begin(
-      route: record.pointee.rule.route, isSecure: isSecure, host: host,
+    let isTracked: Bool = CacheKey.begin(
+      record.pointee.rule, port: portInKey(client, record), isSecure: isSecure, host: host,
       target: head.path.text(of: receiveStart), in: &key)
-    key.append(layers.pointee.target.text)
+    _ = record.pointee.rule.appendBare(layers.pointee.target.text, to: &key)
+    key.append(10)
+    key.append(serverChoice(client, head, record))
     key.append(10)
     for part in record.pointee.keyParts {
       let source: TemplateSource = values(of: head, client, path: request.path)
@@ -47,8 +61,7 @@ extension Worker {
     var lines: Buffer = buffers.take(Int(head.byteCount))
     var output: TextOutput = TextOutput(lines.bytes, capacity: lines.capacity)
     var use: CacheRule.Use = record.pointee.rule.read(
-      HeadFields(head, of: receiveStart, scratch: headScratch), origin: origin, ownCookies: snapshot.ownCookies,
-      key: &key, lines: &output)
+      HeadFields(head, of: receiveStart, scratch: headScratch), origin: origin, key: &key, lines: &output)
     lines.end = Int32(output.count)
     (layers.pointee.cache.lines, layers.pointee.cache.pool) = (lines, hash(of: client.pointee.exchange.pool))
     // The parser has cut these lines, but the server gets their values.
@@ -57,13 +70,38 @@ extension Worker {
         _ = origin.take(field, into: &key)
       }
     }
+    if case .storesAndServes = use, isTracked { use = .serves(.tracking) }
     if key.hasOverflowed { use = .none(.longKey) }
     switch use {
     case .none(let skip): return noteSkip(skip, client)
     case .serves(let skip): noteSkip(skip, client)
-    case .storesAndServes: layers.pointee.cache.mayStore = head.method == .get
+    case .storesAndServes: layers.pointee.cache.role = head.method == .get ? .stores : .none
     }
     buffers.append(key.text, to: &layers.pointee.cache.key)
+  }
+
+  /// Behind NAT or a CDN, a warm page's URL has another port than the listener. So the listener's usual ports count as one.
+  private func portInKey(_ client: Client, _ record: UnsafePointer<CacheRecord>) -> UInt16 {
+    let port: UInt16 = client.pointee.localPort
+    let choosesServer: Bool = snapshot.pools.at(client.pointee.exchange.pool).pointee.terms.portOffset != nil
+    return choosesServer || record.pointee.furtherPorts.contains { $0.contains(port) } ? port : 0
+  }
+
+  /// The header or the ignored cookie that the pool hashes may name a tenant. A session or an address only spreads the load.
+  private func serverChoice(_ client: Client, _ head: RequestHead, _ record: UnsafePointer<CacheRecord>) -> Text {
+    let pool: UnsafePointer<PoolRecord> = snapshot.pools.at(client.pointee.exchange.pool)
+    let (kind, name): (HashKind, Text) = (pool.pointee.terms.hash, pool.pointee.terms.hashName)
+    guard
+      kind == .cookie && record.pointee.rule.ignores(cookie: name)
+        || kind == .header && !record.pointee.rule.describesClient(name)
+    else { return .empty }
+    return hashedPart(of: head, in: receiveStart, pool.pointee.terms)?.text(of: receiveStart) ?? .empty
+  }
+
+  func pageRequest(_ client: Client, _ layer: CacheLayer) -> PageRequest {
+    PageRequest(
+      key: CacheKey(layer.key.text), lines: layer.lines.text, pool: layer.pool, client: bit(of: client),
+      began: Instant(nanoseconds: client.pointee.exchange.notes.began), isWarming: client.pointee.isVisit)
   }
 
   private func exclusion(of client: Client, _ request: RouteRequest, _ record: UnsafePointer<CacheRecord>) -> Skip? {
@@ -86,35 +124,39 @@ extension Worker {
 
   /// The server's head is in the receive area, and nothing has been cut from it but the headers of this hop.
   @inline(never)
-  mutating func beginCapture(_ client: Client, _ layers: Layers, _ head: ResponseHead) {
+  mutating func showToCache(_ client: Client, _ layers: Layers, _ head: ResponseHead) {
+    let (role, status): (CacheLayer.Role, Int) = (layers.pointee.cache.role, Int(head.status))
+    if role == .changes || role == .mayChange {
+      return finishChange(client, layers.pointee.cache, status: status)
+    }
     guard let record = cacheRecord(client, layers) else { return }
-    let (key, request): (CacheKey, Text) = (CacheKey(layers.pointee.cache.key.text), layers.pointee.cache.lines.text)
-    let pool: UInt64 = layers.pointee.cache.pool
-    guard pool == hash(of: client.pointee.exchange.pool) else { return noteSkip(.otherPool, client) }
+    let request: PageRequest = pageRequest(client, layers.pointee.cache)
+    guard request.pool == hash(of: client.pointee.exchange.pool) else { return noteSkip(.otherPool, client) }
     let fields: HeadFields = HeadFields(Text(start: receiveStart, count: Int(head.byteCount)))
-    switch record.pointee.rule.judge(status: Int(head.status), framing: head.framing, fields) {
+    switch record.pointee.rule.judge(status: status, framing: head.framing, fields) {
     case .skip(let skip): noteSkip(skip, client)
-    case .renew: shared.cache.store.renew(key, request: request, response: fields, pool: pool, now: now)
+    case .renew:
+      shared.cache.store.renew(request, response: HeadFields(withoutHop(head)), by: record.pointee.rule, now: now)
     case .delete(let skip):
-      shared.cache.store.delete(key, isRefusal: head.status == 401 || head.status == 403, now: now)
+      deleteCopies(of: request.key, client, status: status)
       noteSkip(skip, client)
-    case .store(let coding):
-      guard
-        let claim = shared.cache.store.claim(
-          key, request: request, coding: coding, pool: pool,
-          requestedAt: Instant(nanoseconds: client.pointee.exchange.notes.began),
-          isWanted: client.pointee.isVisit, now: now)
-      else { return }
-      let count: Int = head.write(
-        from: receiveStart, scratch: headScratch, additions: ResponseAdditions(), to: scratch,
-        capacity: scratchByteCount)
+    case .store(let coding, let largestAge):
+      guard let claim = shared.cache.store.claim(request, coding: coding, now: now) else { return }
       do {
         layers.pointee.cache.capture = .passRetained(
           try Capture(
-            claim, head: Text(start: scratch, count: count), length: head.contentLength,
-            variant: Variant(response: fields, coding: coding, request: request, pool: pool), now: now))
+            claim, head: withoutHop(head), length: head.contentLength,
+            variant: Variant(response: fields, coding: coding, request: request.lines, pool: request.pool),
+            largestAge: largestAge, now: now))
       } catch { noteSkip(error.skip, client) }
     }
+  }
+
+  /// Writes the head to the scratch memory.
+  private func withoutHop(_ head: ResponseHead) -> Text {
+    let count: Int = head.write(
+      from: receiveStart, scratch: headScratch, additions: ResponseAdditions(), to: scratch, capacity: scratchByteCount)
+    return Text(start: scratch, count: count)
   }
 
   /// Gets each read of the body before the client does. `headByteCount` bytes of the scratch memory are in use.

@@ -5,18 +5,22 @@ internal import Balancing
 internal import Cache
 internal import HTTP1
 internal import Primitives
+internal import Synchronization
 
 extension Worker {
   /// The request has failed, and nothing of a final response has been sent. True: it gets a copy, and the receive area is overwritten.
+  /// `isForwarded`: the last server has had the request, and may have responded with `status`.
   @inline(never)
-  mutating func servedCopy(_ index: ClientIndex, _ client: Client) -> Bool {
-    guard let layers = client.pointee.exchange.layers, let copy = findCopy(client, layers) else { return false }
+  mutating func servedCopy(_ index: ClientIndex, _ client: Client, isForwarded: Bool, status: Int? = nil) -> Bool {
+    let isForwarded: Bool = isForwarded || !client.pointee.exchange.retries.mayReuse
+    guard let layers = client.pointee.exchange.layers, let copy = findCopy(client, layers, isForwarded: isForwarded)
+    else { return false }
     leaveQueue(client)
     let server: UpstreamIndex = client.pointee.upstream
     if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
     if client.pointee.isVisit { shared.cache.note(.served(copy), ofVisit: client.pointee.port) }
     layers.pointee.cache.copy = .passRetained(copy)
-    guard let count = writeHead(of: copy, client, layers) else {
+    guard let count = writeHead(of: copy, client, layers, isForwarded: isForwarded, status: status) else {
       closeClient(index, client, abortively: true)
       return true
     }
@@ -29,24 +33,37 @@ extension Worker {
   @inline(never)
   mutating func replacedByCopy(_ index: ClientIndex, _ client: Client, _ upstream: Upstream, status: Int) -> Bool {
     let server: ServerSlot = upstream.pointee.server
-    guard CacheRule.isFailure(status), servedCopy(index, client) else { return false }
+    guard CacheRule.isFailure(status), servedCopy(index, client, isForwarded: true, status: status) else {
+      return false
+    }
     counters.serverTraffic[server.offset].add(1, TrafficLines.responses + status / 100 - 1)
     return true
   }
 
+  /// The pool has no healthy server, or most of its clients meet errors.
+  func isInOutage(_ pool: PoolSlot) -> Bool {
+    !tables[pool].hasHealthyServer || shared.outages[pool].load(ordering: .relaxed)
+  }
+
   /// A new release or a side of a split may never have served this page, so the copies of the route's other pools count too.
-  private func findCopy(_ client: Client, _ layers: Layers) -> Copy? {
+  private func findCopy(_ client: Client, _ layers: Layers, isForwarded: Bool) -> Copy? {
     guard let lifetime = cacheRecord(client, layers)?.pointee.rule.lifetime else { return nil }
-    let layer: CacheLayer = layers.pointee.cache
-    let found: Copy? = shared.cache.store.copy(
-      of: CacheKey(layer.key.text), request: layer.lines.text, pool: layer.pool, lifetime: lifetime, now: now
-    )
-    if found != nil { shared.cache.noteServed(pool: layer.pool, now: now) }
-    return found
+    let request: PageRequest = pageRequest(client, layers.pointee.cache)
+    let isUnreachable: Bool = !isForwarded && client.pointee.exchange.notes.ending.isOfConnecting
+    let failure: CopyStore.Failure = CopyStore.Failure(
+      couldRefresh: layers.pointee.cache.role == .stores, isForwarded: isForwarded,
+      isOutage: isUnreachable || request.isWarming || isInOutage(client.pointee.exchange.pool))
+    guard let copy = shared.cache.store.copy(for: request, after: failure, lifetime: lifetime, now: now) else {
+      return nil
+    }
+    shared.cache.noteServed(pool: request.pool, client: failure.isOutage ? nil : request.client, now: now)
+    return copy
   }
 
   /// Writes the head to the scratch memory, and returns its length.
-  private mutating func writeHead(of copy: Copy, _ client: Client, _ layers: Layers) -> Int? {
+  private mutating func writeHead(of copy: Copy, _ client: Client, _ layers: Layers, isForwarded: Bool, status: Int?)
+    -> Int?
+  {
     var end: String = "Content-Length: \(copy.body.count)\r\n\r\n"
     let count: Int = copy.head.count + end.utf8.count
     _ = UnsafeMutableBufferPointer(start: receiveStart, count: count).update(fromContentsOf: copy.head)
@@ -70,7 +87,7 @@ extension Worker {
       from: receiveStart, scratch: headScratch, additions: additions, to: scratch, capacity: scratchByteCount)
     let edited: Int = finishHead(client, layers, written, length: Int64(copy.body.count), isWhole: false)
     var editor: HeadEditor = HeadEditor(scratch, count: edited, capacity: scratchByteCount)
-    copy.mark(&editor, now: now)
+    copy.mark(&editor, isForwarded: isForwarded, status: status, now: now)
     return editor.count
   }
 

@@ -346,6 +346,10 @@ extension Worker {
   @inline(never)
   mutating func clientIsGone(_ index: ClientIndex, _ client: Client) {
     if let stream = client.pointee.stream.http2 { noteBreak(of: stream, client) }
+    // Most streams end only when their client leaves.
+    if client.pointee.upstream.exists, client.pointee.exchange.headIsSent, client.pointee.exchange.notes.status < 500 {
+      sample(client, of: upstreams[client.pointee.upstream].pointee.server, isError: false)
+    }
     closeClient(index, client, abortively: true)
   }
 

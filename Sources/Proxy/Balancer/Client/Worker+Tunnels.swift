@@ -54,7 +54,7 @@ extension Worker {
     let (server, cause) = chooseWithStandIns(client)
     let isQueued = !server.exists && cause.isFull && enqueue(index, client, forCookieServer: false)
     if pool.exists && (server.exists || isQueued) {
-      if !isFree { _ = payForRetry(pool) }
+      if !isFree { payForRetry(client, pool) }
       noteRetry(client, pool: pool)
     }
     if server.exists {
@@ -97,12 +97,12 @@ extension Worker {
   ) {
     let upstream = client.pointee.upstream
     if upstream.exists { releaseServer(upstream, upstreams[upstream], reuse: false) }
-    if !isOurFault { noteFailure(of: server, failure) }
+    if !isOurFault { noteFailure(client, of: server, failure) }
     let pool = snapshot.servers[server].pool
     let action = decideRetry(.connectFailed(isRefused: failure == .refused), client, pool)
     let isFree = action == .otherServer(isFree: true) || action == .otherServerOrPause(isFree: true)
     if action != .giveUp, action != .pause, client.pointee.exchange.tried.insert(server.offset),
-      isFree || retryCredit[pool] >= 100
+      isFree || affordsRetry(client, pool)
     {
       if !action.mayPause { client.pointee.exchange.notes.ending = .none }
       connectTunnel(index, client, failed: pool, isFree: isFree, again: action.mayPause ? server : .nobody)

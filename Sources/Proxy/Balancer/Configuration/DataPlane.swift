@@ -184,7 +184,7 @@ struct DataPlane {
     for (pool, slot) in zip(next.pools, layout.pools) where pool.leasedTo != nil { leasedSlots[slot] = pool.leasedTo }
     publishLeases()
     configureLog()
-    let changes = registry.configure(next, layout, failures: shared.failures, now: now)
+    let changes = registry.configure(next, layout, failures: shared.failedConnections, now: now)
     let availabilities = registry.availabilities
     let changed = changeBinds(opened)
     let swaps = (0..<threads).map { worker in

@@ -41,8 +41,6 @@ struct PoolTerms {
   var sameServerAttempts: UInt8 = 0
   /// A request that reached no server gets the answer for a pool that is down, not 502.
   var isDownWhenUnreachable = false
-  /// Failures of live traffic are told to the main thread.
-  var isWatched = false
   var cookieIsSetByServer = false
   var portOffset: Int?
   var speaksHTTP2 = false
@@ -63,8 +61,6 @@ struct PoolTerms {
     errorPages = memory.pages(pool.errorPages)
     intercepted = memory.keep(pool.interceptErrors ?? [])
     sorry = SorrySite(pool, memory)
-    // A client that tries a closed port of a range must not get the server ejected.
-    isWatched = pool.passive != nil && (pool.portOffset == nil || pool.isDetour)
     cookieIsSetByServer = pool.cookieSetByServer == true
     portOffset = pool.portOffset
     isLeased = pool.leasedTo != nil

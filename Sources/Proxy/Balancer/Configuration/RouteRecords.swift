@@ -86,6 +86,8 @@ struct RouteBuilder {
   let passwords: PasswordChecker?
   /// The address lists, by path.
   let lists: [String: AddressTable]
+  /// See `BalancerConfiguration.ownCookies`.
+  var cookies: [String: String] = [:]
 
   /// `slots`: one per route.
   func records(

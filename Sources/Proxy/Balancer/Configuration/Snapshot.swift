@@ -3,7 +3,6 @@
 // at the top of their loops. What a connection remembers are slots, so it goes on with the new one.
 
 internal import Balancing
-internal import Cache
 internal import HTTP1
 internal import HTTP2
 internal import Kernel
@@ -138,8 +137,6 @@ struct Snapshot: @unchecked Sendable {
   var node = Text.empty
   /// Cookies of applications that carry a tag. Clients send them to other pools too, so every request loses the tag.
   var taggedCookies = UnsafeBufferPointer<CookieName>(start: nil, count: 0)
-  /// See `BalancerConfiguration.ownCookies`.
-  var ownCookies: NameList?
 
   static let largestConfigurableHead = 128 * 1024
 

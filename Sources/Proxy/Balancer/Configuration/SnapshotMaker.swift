@@ -2,7 +2,6 @@
 // last snapshot was made of.
 
 internal import Balancing
-internal import Cache
 internal import Control
 internal import HTTP1
 internal import Kernel
@@ -118,7 +117,8 @@ struct SnapshotMaker {
         ListenerSource(
           listener: listener, pools: pools.filter { used.contains($0.key) },
           servedBy: listener.servedByHeader.flatMap { headers.firstIndex(of: $0) } ?? -1, routeSlots: own,
-          lists: lists.filter { files.contains($0.key) }),
+          lists: lists.filter { files.contains($0.key) },
+          cookies: [listener].hasCache ? configuration.ownCookies.filter { used.contains($0.key) } : [:]),
         slot: listenerList[index])
     }
     retire()
@@ -201,7 +201,6 @@ struct SnapshotMaker {
       if case .cookie(let name, _, _, _) = pool.affinity { tagged.insert(name) }
     }
     snapshot.taggedCookies = memory.keep(tagged.map { CookieName(memory.text($0)) })
-    snapshot.ownCookies = NameList(configuration.ownCookies) { memory.keep($0.map { memory.text($0) }) }
     if let access = configuration.accessLog {
       let parts = try memory.template(access.template ?? "", for: .log)
       let hasID = access.format == .template ? parts.contains { $0.placeholder == .requestID } : access.format != .hap

@@ -133,6 +133,8 @@ struct ListenerSource: Equatable {
   let routeSlots: [Int]
   /// The usable address lists that it names, by path.
   var lists: [String: AddressListPart] = [:]
+  /// See `BalancerConfiguration.ownCookies`.
+  var cookies: [String: String] = [:]
 }
 
 /// It outlasts configurations that leave the list alone.
@@ -169,7 +171,8 @@ final class ListenerPart {
       throw BalancerFault("listener \(listener.name) refers to pool \(listener.pool), which does not exist")
     }
     let builder = RouteBuilder(
-      memory: memory, pools: source.pools, passwords: passwords, lists: source.lists.mapValues(\.table))
+      memory: memory, pools: source.pools, passwords: passwords, lists: source.lists.mapValues(\.table),
+      cookies: source.cookies)
     var servedByNames: [Text] = []
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
     let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)

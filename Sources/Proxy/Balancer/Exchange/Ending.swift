@@ -61,6 +61,11 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case authBusy
   case lastGoodCopy
 
+  /// The last server has not taken the connection.
+  var isOfConnecting: Bool {
+    self == .connectFailed || self == .connectLate || self == .serverHandshakeFailed || self == .serverWithoutStreams
+  }
+
   var words: StaticString {
     switch self {
     case .none: "under way"

@@ -10,7 +10,7 @@ internal import Synchronization
 /// How a server's connection ended, or why its answer is of no use.
 enum ServerFailure: UInt8 {
   /// Nothing was sent.
-  case connect
+  case connect = 1
   /// The same, and told at once: nobody listens there.
   case refused
   /// The same: the TLS handshake has failed.
@@ -25,6 +25,15 @@ enum ServerFailure: UInt8 {
   case unavailable
   /// An authentication server responds with 500, which turns its client away.
   case authError
+  /// Any other status from 500 on.
+  case error
+
+  /// Nothing was sent, so no request can have provoked it.
+  var isOfConnection: Bool { self == .connect || self == .refused || self == .handshake || self == .preface }
+
+  init(status: Int, isOfAuthServer: Bool) {
+    self = (502...504).contains(status) ? .unavailable : status == 500 && isOfAuthServer ? .authError : .error
+  }
 
   /// For people, of live traffic.
   var words: String {
@@ -38,29 +47,23 @@ enum ServerFailure: UInt8 {
     case .timedOut: "no response in time"
     case .unavailable: "a response with status 502, 503 or 504"
     case .authError: "status 500 in response to an authentication request"
+    case .error: "a response with status 5xx"
     }
   }
 }
 
 extension Worker {
-  /// Hundredths of a retry: a pool starts with this many and never saves more.
-  static let initialRetryCredit: Int32 = 100 * 100
-  private static let largestRetryCredit: Int32 = 100 * 1_000
   /// Requests that leave a server that has gone at a time, on each worker.
   private static let largestMoveCount = 64
 
-  /// Each request earns a share of a retry.
   @inline(__always)
   mutating func addRetryCredit(_ pool: PoolSlot) {
-    let sum = retryCredit[pool] &+ snapshot.pools[pool].retryBudgetPercent
-    retryCredit[pool] = min(sum, Self.largestRetryCredit)
+    retryBudgets[pool].earn(percent: snapshot.pools[pool].retryBudgetPercent)
   }
 
-  mutating func payForRetry(_ pool: PoolSlot) -> Bool {
-    if retryCredit[pool] < 100 { return false }
-    retryCredit[pool] -= 100
-    return true
-  }
+  func affordsRetry(_ client: Client, _ pool: PoolSlot) -> Bool { retryBudgets[pool].allows(client: bit(of: client)) }
+
+  mutating func payForRetry(_ client: Client, _ pool: PoolSlot) { retryBudgets[pool].pay(client: bit(of: client)) }
 
   /// The exchange on `upstream` cannot go on there.
   @inline(never)
@@ -79,7 +82,7 @@ extension Worker {
       upstream.pointee.isExcused || failure == .closed && keptWaiting(place, client, upstream)
       || failure == .timedOut && mayBeQuiet(client, upstream)
     if client.pointee.exchange.headIsSent {
-      noteFailure(of: server, failure, isClients: isClients)
+      noteFailure(client, of: server, failure, isClients: isClients)
       client.pointee.exchange.notes.ending =
         failure == .timedOut ? .serverStalled : failure == .malformed ? .serverBadBody : .serverCutOff
       if failure == .closed && client.pointee.exchange.isCall { endCall(place, client) } else { cutOff(place, client) }
@@ -88,7 +91,7 @@ extension Worker {
     let wasReused = upstream.pointee.isReused
     releaseServer(index, upstream, reuse: false, abortively: failure == .timedOut)
     let staleConnection = failure == .closed && wasReused && !client.pointee.exchange.answerHasBegun
-    if !staleConnection { noteFailure(of: server, failure, isClients: isClients) }
+    if !staleConnection { noteFailure(client, of: server, failure, isClients: isClients) }
     switch failure {
     case .connect, .refused, .handshake, .preface: connectFailed(place, client, server, failure)
     case .closed where client.pointee.exchange.answerHasBegun:
@@ -97,7 +100,8 @@ extension Worker {
     case .closed: lostConnection(place, client, server, wasReused: wasReused, refused: refused)
     case .malformed: answer(place, client, status: 502, "the server's response is malformed")
     case .timedOut: timedOut(place, client, server)
-    case .unavailable, .authError: preconditionFailure("such an answer is passed on, or another server is asked")
+    case .unavailable, .authError, .error:
+      preconditionFailure("such an answer is passed on, or another server is asked")
     }
   }
 
@@ -116,7 +120,7 @@ extension Worker {
   mutating func connectFailedAtOnce(_ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ result: Connected) {
     let isOurFault = result == .exhausted
     let failure = result == .refused ? ServerFailure.refused : .connect
-    if !isOurFault { noteFailure(of: server, failure) }
+    if !isOurFault { noteFailure(client, of: server, failure) }
     connectFailed(place, client, server, failure, isOurFault: isOurFault)
   }
 
@@ -199,7 +203,8 @@ extension Worker {
       sendAndReadOn(place, client, to: server)
       return true
     }
-    guard payForRetry(pool) else { return false }
+    guard affordsRetry(client, pool) else { return false }
+    payForRetry(client, pool)
     noteRetry(client, pool: pool)
     client.pointee.exchange.bodyIsDropped = false
     _ = sendExchange(place, client, to: server, mayReuse: false)
@@ -244,7 +249,9 @@ extension Worker {
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ pool: PoolSlot
   ) -> Bool {
     let own = client.pointee.exchange
-    if retryCredit[pool] < 100 || !client.pointee.exchange.tried.insert(upstream.pointee.server.offset) { return false }
+    if !affordsRetry(client, pool) || !client.pointee.exchange.tried.insert(upstream.pointee.server.offset) {
+      return false
+    }
     var (next, cause) = chooseServer(client)
     if isExhausted(next, cause), let other = chooseOtherSide(client) { (next, cause) = other }
     if !next.exists || availability(next).isLastResort {
@@ -252,7 +259,7 @@ extension Worker {
       client.pointee.exchange.tried = own.tried
       return false
     }
-    _ = payForRetry(pool)
+    payForRetry(client, pool)
     client.pointee.exchange.retries.noteMove()
     client.pointee.exchange.answerHasBegun = false
     // Nothing more is read from its connection, so that carries nothing more.
@@ -272,7 +279,7 @@ extension Worker {
   mutating func moveWaiting(awayFrom server: ServerSlot) {
     let pool = snapshot.servers[server].pool
     var count = 0
-    for index in upstreams.indices where retryCredit[pool] >= 100 {
+    for index in upstreams.indices {
       let upstream = upstreams[index]
       guard upstream.pointee.server == server, upstream.pointee.phase == .head, upstream.pointee.client.exists else {
         continue
@@ -282,30 +289,12 @@ extension Worker {
       guard decideRetry(.hostGone, client, pool) == .move, moved(index, upstream, place, client, pool) else {
         continue
       }
-      noteFailure(of: server, .timedOut)
+      // The checks have judged the server already, and the request may have ended by now.
+      counters.servers[server].failures.increase()
       count += 1
       // The others are not to drown in what one has left.
       if count == Self.largestMoveCount { return }
     }
-  }
-
-  // MARK: Counting
-
-  /// A server has failed a request or a connection. `isClients`: it is counted, and not held against the server.
-  @inline(never)
-  mutating func noteFailure(of server: ServerSlot, _ failure: ServerFailure, isClients: Bool = false) {
-    counters.servers[server].failures.increase()
-    if !isClients { tellFailure(of: server, failure) }
-  }
-
-  /// The main thread hears of failures, once until it has looked.
-  @inline(never)
-  mutating func tellFailure(of server: ServerSlot, _ failure: ServerFailure) {
-    if !snapshot.pools[snapshot.servers[server].pool].terms.isWatched { return }
-    let load = shared.serverLoads + server.offset
-    load.pointee.lastFailure.store(UInt32(failure.rawValue), ordering: .relaxed)
-    load.pointee.failures.wrappingAdd(1, ordering: .releasing)
-    if !shared.hasNewFailures.pointee.exchange(true, ordering: .acquiringAndReleasing) { reports.wakeUp.signal() }
   }
 
   /// Whether affinity ties the client to this server.
@@ -324,14 +313,14 @@ extension Worker {
     let own = client.pointee.exchange
     let (next, cause) = chooseWithStandIns(client, staysOnSide: staysOnSide)
     if cause.isNoneUp && sorryForHeld(place, client) { return true }
-    let isPaid = isFree || retryCredit[pool] >= 100
+    let isPaid = isFree || affordsRetry(client, pool)
     if !next.exists {
       // They have no room: it waits for one of them.
       guard cause.isFull, isPaid, enqueue(place, client, forCookieServer: cause == .cookieFull) else {
         leaveStandIn(client, for: own)
         return false
       }
-      if !isFree { _ = payForRetry(pool) }
+      if !isFree { payForRetry(client, pool) }
       noteRetry(client, pool: pool)
       client.pointee.exchange.bodyIsDropped = false
       return true
@@ -340,7 +329,7 @@ extension Worker {
       leaveStandIn(client, for: own)
       return false
     }
-    if !isFree { _ = payForRetry(pool) }
+    if !isFree { payForRetry(client, pool) }
     sendAgain(place, client, to: next, cause, client.pointee.exchange.pool)
     return true
   }

@@ -52,6 +52,7 @@ extension Worker {
       }
     }
     if head.status == 101 {
+      sample(client, of: upstream.pointee.server, isError: false)
       client.pointee.exchange.notes.status = 101
       client.pointee.exchange.notes.isServerStatus = true
       client.pointee.exchange.notes.firstByteAt = now.nanoseconds

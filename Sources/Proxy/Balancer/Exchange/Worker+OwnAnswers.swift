@@ -33,7 +33,10 @@ extension Worker {
   /// Answers the client's request; no server has one for it any more.
   @inline(never)
   mutating func answer(_ place: ClientIndex, _ client: Client, status: Int, _ reason: Text, retryAfterSeconds: Int) {
-    if (502...504).contains(status) && client.pointee.exchange.notes.ending != .leftQueue && servedCopy(place, client) {
+    let ending = client.pointee.exchange.notes.ending
+    // Our own 503 means that no server had room, unless it replaces a server's error.
+    let isForwarded = !ending.isOfConnecting && (status != 503 || ending == .answeredHere)
+    if (502...504).contains(status) && ending != .leftQueue && servedCopy(place, client, isForwarded: isForwarded) {
       return
     }
     leaveQueue(client)
@@ -64,6 +67,7 @@ extension Worker {
       !client.pointee.exchange.isCall
     else { return false }
     counters.serverTraffic[upstream.pointee.server.offset].add(1, TrafficLines.responses + status / 100 - 1)
+    if status < 500 { sample(client, of: upstream.pointee.server, isError: false) }
     client.pointee.exchange.notes.ending = .answeredHere
     keepForErrorPage(of: head, client)
     answer(place, client, status: status, "the server could not fulfil this request")

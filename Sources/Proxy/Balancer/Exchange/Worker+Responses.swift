@@ -100,15 +100,19 @@ extension Worker {
       takeInterim(index, upstream, place, client, head, count)
       return
     }
-    sampleResponse(client, of: upstream.pointee.server, isError: head.status >= 500)
-    if head.status >= 502 && head.status <= 504 { tellFailure(of: upstream.pointee.server, .unavailable) }
+    if head.status >= 500 {
+      let failure = ServerFailure(status: Int(head.status), isOfAuthServer: client.pointee.exchange.isWithAuthServer)
+      blame(upstream.pointee.server, for: failure, client)
+    }
     let terms = snapshot.pools.at(client.pointee.exchange.pool)
     if terms.pointee.terms.retries(status: Int32(head.status)), repeatedAfterStatus(index, upstream, place, client) {
       return
     }
     if client.pointee.exchange.isWithAuthServer, tookAdmission(index, upstream, place, client, &head, count) { return }
     if head.status >= 500, replacedByCopy(place, client, upstream, status: Int(head.status)) { return }
-    if let layers = client.pointee.exchange.layers, layers.pointee.cache.mayStore { beginCapture(client, layers, head) }
+    if let layers = client.pointee.exchange.layers, layers.pointee.cache.role != .none {
+      showToCache(client, layers, head)
+    }
     if head.status >= 400, intercepted(place, client, upstream, head) { return }
     if client.pointee.carrier.exists && !streamTakesAnswer(place, client, upstream, head) { return }
     client.pointee.exchange.notes.status = UInt16(truncatingIfNeeded: head.status)
@@ -327,7 +331,7 @@ extension Worker {
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
   ) {
     // Servers of gRPC repeat bad input in their status, which may so become too large.
-    noteFailure(of: upstream.pointee.server, .malformed, isClients: client.pointee.exchange.isCall)
+    noteFailure(client, of: upstream.pointee.server, .malformed, isClients: client.pointee.exchange.isCall)
     client.pointee.exchange.notes.ending = .serverBadBody
     cutOff(place, client)
   }
@@ -378,6 +382,7 @@ extension Worker {
     case .closeUpstream: break
     case .closeBoth: client.pointee.keepsAlive = false
     }
+    if client.pointee.exchange.notes.status < 500 { sample(client, of: upstream.pointee.server, isError: false) }
     noteEnd(client, ending)
     if upstream.pointee.isPinned {
       releasePinned(index, upstream, client, isReusable: isReusable, abortively: ending != .complete)

@@ -49,7 +49,7 @@ extension Worker {
     _ index: ClientIndex, _ client: Client, _ head: RequestHead?, of bytes: UnsafePointer<UInt8>,
     _ rewrite: PrefixRewrite?
   ) -> Bool {
-    if servedCopy(index, client) { return true }
+    if servedCopy(index, client, isForwarded: false) { return true }
     switch snapshot.pools[client.pointee.exchange.pool].terms.sorry {
     case .none: return false
     case .respond(let start, let body):

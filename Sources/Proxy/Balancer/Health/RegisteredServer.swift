@@ -26,16 +26,7 @@ struct RegisteredServer {
   /// Its host name has changed, and the new name is not known to have the address in use.
   var hasBorrowedAddress = false
   var generation: UInt32 = 0
-  /// Nil: live traffic has no say.
-  var passive: PassiveHealth?
-  /// Of the shared counter, up to which failures have been looked at.
-  var failuresSeen: UInt32 = 0
-  /// Why it was ejected.
-  var ejectionCause = ""
-  /// While it is ejected for its share of 5xx. Its `state` does not show that, so no VIP moves.
-  var outlier: OutlierGroup.Finding?
-  /// The latest failure that would have ejected it, had its pool been able to spare it.
-  var sparedFailure: (cause: String, at: Instant)?
+  var traffic: ServerTraffic
   /// Ordinal of its pool in the configuration.
   var poolPlace = 0
   /// Of its name, see `NameBook.Entry`.
@@ -62,7 +53,15 @@ struct RegisteredServer {
   }
   mutating func isChecking(_ token: EventToken) -> Bool { probe.isRunning && token.isFor(generation) }
   mutating func placeOfPool() -> Int { poolPlace }
-  mutating func judgedFailures() -> UInt32? { passive == nil ? nil : failuresSeen }
+
+  /// One round of `EjectionWatch`. A failure has the server checked soon, unless the application has merely reported an error.
+  mutating func takeFailures(
+    last: ServerFailure?, unanswered: UInt64, connections: UInt32, requests: UInt64, now: Instant
+  ) -> Bool {
+    if unanswered != 0, traffic.settings != nil { health.suspect(now: now) }
+    if let last { traffic.note(last, unanswered: unanswered, now: now) }
+    return traffic.take(connections: connections, requests: requests, now: now)
+  }
 
   /// Starts a check; an outcome if it failed at once.
   mutating func startCheck(_ generation: UInt32, now: Instant) -> CheckOutcome? {
@@ -83,17 +82,14 @@ struct RegisteredServer {
     return true
   }
 
-  /// Where something else stands in for the pool, that is better than a server that fails live traffic, or of which nothing is
-  /// known yet.
-  var mayBeLastResort: Bool { pool.whenAllDown.isError }
-
-  var isEjected: Bool { passive?.ejectedUntil != nil }
+  /// A fallback pool or a sorry site is better than a server of which nothing is known yet.
+  var mayServeUnchecked: Bool { pool.whenAllDown.isError }
 
   /// What `status` shows, but for backups that stand by.
   var state: ServerState {
     if isSilent && administration == .ready { return .down }
     if !configuration.hasAddress && administration == .ready { return lookUpFailure.isEmpty ? .starting : .down }
-    if isEjected && administration == .ready && health.verdict == .up { return .down }
+    if traffic.ejection?.isDown == true && administration == .ready && health.verdict == .up { return .down }
     return switch (administration, health.verdict) {
     case (.maint, _): .maint
     case (.drain, _): .drain
@@ -108,11 +104,10 @@ struct RegisteredServer {
     if (isSilent || !configuration.hasAddress) && administration != .maint { return .down }
     return switch (administration, health.verdict) {
     case (.maint, _): .maintenance
-    case (.ready, .unknown): mayBeLastResort ? .unchecked : .down
+    case (.ready, .unknown): mayServeUnchecked ? .unchecked : .down
     case (.drain, .unknown), (_, .down): .down
-    case (.drain, .up): isEjected ? .down : .draining
-    case (.ready, .up) where isEjected: mayBeLastResort ? .ejected : .down
-    case (.ready, .up): outlier == nil ? .up : .ejected
+    case (.drain, .up): traffic.ejection == nil ? .draining : .down
+    case (.ready, .up): traffic.ejection == nil ? .up : .ejected
     }
   }
 }
@@ -135,7 +130,7 @@ extension RegisteredServer {
 
   var exclusion: ServerExclusion? {
     if isSilent { return .agentUnreachable }
-    return configuration.hasAddress && (isEjected || outlier != nil) ? .ejected : nil
+    return configuration.hasAddress && traffic.ejection != nil ? .ejected : nil
   }
 
   /// Of the last check, and of live traffic while that keeps it out; in words.
@@ -151,9 +146,8 @@ extension RegisteredServer {
     } else if hasBorrowedAddress, lookUpFailure.isEmpty, let dnsName {
       lastCheck += " (the old address is used until an address of \(dnsName) passes its check)"
     }
-    guard let until = passive?.ejectedUntil ?? outlier?.until else { return lastCheck }
-    let cause = isEjected ? ejectionCause : outlier.map { "it \($0.comparison)" } ?? ""
-    let left = max(1, (until - now).nanoseconds / 1_000_000_000)
+    guard let ejection = traffic.ejection else { return lastCheck }
+    let (cause, left) = (ejection.cause, ejection.secondsLeft(now))
     let use = isLastResort ? "in use as the last resort, " : ""
     return "\(use)ejected for another \(left) s: \(cause); its last check: \(lastCheck)"
   }
@@ -169,7 +163,7 @@ extension RegisteredServer {
     let isSame = pool.check == self.pool.check
     let next =
       isSame && !isNamedOtherwise ? probe : HealthProbe(server, pool, pattern, scripts: scripts, sockets: sockets)
-    if pool.passive != self.pool.passive { passive = PassiveHealth(pool.passive) }
+    traffic.follow(pool)
     let earlierName = dnsName
     self.sharedPool = sharedPool
     configuration = server
@@ -186,16 +180,6 @@ extension RegisteredServer {
     } else {
       health.adopt(HealthSettings(pool.check), now: now)
     }
-  }
-}
-
-extension PassiveHealth {
-  init?(_ passive: PoolConfiguration.Passive?) {
-    guard let passive else { return nil }
-    self.init(
-      settings: PassiveSettings(
-        failures: min(max(1, passive.failures), PassiveSettings.largestFailureCount), within: passive.within,
-        eject: passive.eject, atMostPercent: min(max(0, passive.atMostPercent), 100)))
   }
 }
 

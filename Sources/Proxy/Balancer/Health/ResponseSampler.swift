@@ -1,7 +1,8 @@
-// The workers' part of outlier detection: each response leaves one bit for its server, and one for its side of a split.
+// The workers' part of ejection: each request leaves one bit for its server, and one for its side of a split.
 
 internal import Balancing
 internal import Health
+internal import Kernel
 internal import Primitives
 internal import Synchronization
 
@@ -29,13 +30,41 @@ struct ResponseSampler: ~Copyable {
 }
 
 extension Worker {
-  /// Also for a response that a retry or an error page replaces.
+  /// The client's bucket in a `ResponseSample`.
   @inline(__always)  // once per response
-  func sampleResponse(_ client: Client, of server: ServerSlot, isError: Bool) {
+  func bit(of client: Client) -> UInt64 {
     // One subscriber may have a whole /48.
     var source: IPAddress = client.pointee.source
     if source.family == .v6 { source = IPAddress(v6High: source.high & ~0xffff, low: 0) }
-    let bit = ResponseSample.bit(ofClient: Rendezvous.key(of: source))
+    return ResponseSample.bit(ofClient: Rendezvous.key(of: source))
+  }
+
+  /// A server has failed a request or a connection. `isClients`: it is counted, and not held against the server.
+  @inline(never)
+  mutating func noteFailure(_ client: Client, of server: ServerSlot, _ failure: ServerFailure, isClients: Bool = false)
+  {
+    counters.servers[server].failures.increase()
+    if !isClients { blame(server, for: failure, client) }
+  }
+
+  /// Also for a failure that a retry, a copy or an error page hides. It wakes the main thread, at most once for each round.
+  @inline(never)
+  func blame(_ server: ServerSlot, for failure: ServerFailure, _ client: Client) {
+    let load: UnsafeMutablePointer<ServerLoad> = shared.serverLoads + server.offset
+    if failure.isOfConnection {
+      load.pointee.failedConnections.wrappingAdd(1, ordering: .relaxed)
+    } else {
+      sample(client, of: server, isError: true)
+    }
+    if failure != .error { load.pointee.unansweredClients.bitwiseOr(bit(of: client), ordering: .relaxed) }
+    load.pointee.lastFailure.store(UInt32(failure.rawValue), ordering: .releasing)
+    if !shared.hasNewFailures.pointee.exchange(true, ordering: .acquiringAndReleasing) { reports.wakeUp.signal() }
+  }
+
+  /// A success counts at the end of its response, because the body may still fail.
+  @inline(__always)  // once per response
+  func sample(_ client: Client, of server: ServerSlot, isError: Bool) {
+    let bit: UInt64 = bit(of: client)
     counters.servers[server].responses.note(bit, isError: isError)
     if client.pointee.exchange.route >= 0 { sampleSide(client, bit, isError: isError) }
   }

@@ -25,8 +25,6 @@ struct ServerRegistry {
   private(set) var pools: [[Int]] = []
   /// When a check of each pool's servers succeeded last.
   private var answeredAt: [Instant] = []
-  /// When the next ejection ends.
-  var nextReturn = Instant.distantFuture
   /// When each server's check starts or is over time: thousands of servers are not looked at one by one.
   private var wheel = TimerWheel(capacity: 64)
   /// Of the wheel's ticks.
@@ -37,8 +35,6 @@ struct ServerRegistry {
   private(set) var turns = ScriptTurns()
   /// The last thing that this node lacked for a check, and when that was.
   var shortage: (words: String, at: Instant)?
-  /// The last failure of forwarding to another site.
-  var brokenWay: (words: String, at: Instant)?
   /// Pools that keep addresses which their names have no more, since when.
   var heldPools: [String: Instant] = [:]
   /// New addresses of servers, by their servers.
@@ -85,21 +81,20 @@ struct ServerRegistry {
         defer { next[slot]?.poolPlace = place }
         guard slot < servers.count, var known = servers[slot] else {
           next[slot] = newcomer(server, shared, spread, now)
-          next[slot]?.failuresSeen = failures(slot)
+          next[slot]?.traffic.connectionsSeen = failures(slot)
           continue
         }
         servers[slot] = nil
         let (before, stateBefore) = (known.availability, known.state)
-        if known.passive == nil { known.failuresSeen = failures(slot) }
+        if known.traffic.settings == nil { known.traffic.connectionsSeen = failures(slot) }
         known.adopt(server, shared, pattern(of: pool), scripts, sockets, now: now)
         next[slot] = known
         if known.availability != before {
-          // An ejected or unchecked one may have become the last resort, or have ceased to be.
-          let isTold = !known.isEjected && known.state != stateBefore
+          // An unchecked one may have become the last resort, or have ceased to be.
           changes.append(
             ServerChange(
-              index: slot, cause: "a configuration change removed the server's health check or ended its ejection",
-              isTold: isTold))
+              index: slot, cause: "a configuration change removed the server's health check",
+              isTold: known.state != stateBefore))
         }
       }
     }
@@ -151,7 +146,7 @@ struct ServerRegistry {
     var registered = RegisteredServer(
       sharedPool: shared, configuration: server, health: health,
       probe: HealthProbe(server, pool, pattern(of: pool), scripts: scripts, sockets: sockets),
-      passive: PassiveHealth(pool.passive))
+      traffic: ServerTraffic(pool))
     if !pool.check.kind.isNone, health.verdict == .up { registered.passedAt = health.since }
     (registered.administration, registered.isSilent) = wanted(registered)
     return registered
@@ -169,12 +164,12 @@ struct ServerRegistry {
   func nextDue(_ now: Instant) -> Instant {
     let ticks = wheel.ticksUntilNext(tick(now), limit: 256)
     let boundary = origin + TimerWheel.span * Int64(tick(now) &+ ticks)
-    return min(nextReturn, nextTrial, max(boundary, now))
+    return min(nextTrial, max(boundary, now))
   }
 
   /// Starts checks that are due and ends those that took too long.
   mutating func advance(now: Instant, poller: borrowing Poller) -> [ServerChange] {
-    var changes = takeBack(now)
+    var changes: [ServerChange] = []
     scripts.reap()
     let current = tick(now)
     for _ in 0..<Self.largestBatch {
@@ -275,8 +270,7 @@ struct ServerRegistry {
       return ServerChange(index: index, cause: "it is still unreachable", isTold: false)
     }
     // Checks that have seen it go down and come back know more than the failures before that.
-    if change.verdict == .up { _ = servers[index]?.passive?.recover() }
-    servers[index]?.sparedFailure = nil
+    if change.verdict == .up { servers[index]?.traffic.restart() }
     defer { servers[index]?.isOneOfMany = false }
     let isTold = change.verdict != .up || servers[index]?.isOneOfMany != true
     return ServerChange(index: index, cause: change.cause, isTold: isTold)

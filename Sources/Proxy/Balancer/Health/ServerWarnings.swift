@@ -10,7 +10,7 @@ internal import Primitives
 extension ServerRegistry {
   /// Checks that have waited so long for their turn are told of.
   private static let longWait = TimeSpan.seconds(10)
-  /// How long a check that could not be made is told of, and a failure of forwarding.
+  /// How long a check that could not be made is told of.
   private static let shortageSpan = TimeSpan.seconds(10)
   /// An address that is kept for so long is told of.
   private static let longHold = TimeSpan.seconds(60)
@@ -22,27 +22,6 @@ extension ServerRegistry {
     if case .notMade(let words?) = outcome { shortage = (words, now) }
   }
 
-  /// The way to another site is never ejected, and has no row among the servers. So a warning tells of its failures.
-  mutating func noteSpared(_ index: Int, _ failure: String, _ now: Instant) {
-    guard let server = servers[index], server.pool.isDetour else {
-      servers[index]?.sparedFailure = (failure, now)
-      return
-    }
-    brokenWay = ("forwarding to site \(server.configuration.name) fails (pool \(server.pool.name)): \(failure)", now)
-  }
-
-  /// See `BalancerStatus.failingServers`.
-  func failingServers(now: Instant) -> [String: String]? {
-    var all: [String: String] = [:]
-    for index in servers.indices {
-      guard let failure = servers[index]?.sparedFailure, now - failure.at < Self.shortageSpan,
-        let server = servers[index], server.availability == .up
-      else { continue }
-      all["\(server.pool.name)/\(server.configuration.name)"] = failure.cause
-    }
-    return all.isEmpty ? nil : all
-  }
-
   /// Pools that keep addresses which their names have no more.
   mutating func noteHeld(pools: some Sequence<String>, now: Instant) {
     let before = heldPools
@@ -50,8 +29,7 @@ extension ServerRegistry {
   }
 
   func warnings(now: Instant) -> [String] {
-    let way = brokenWay.flatMap { now - $0.at < Self.shortageSpan ? $0.words : nil }
-    return [lateness(now), lack(now), way].compactMap { $0 } + holds(now)
+    [lateness(now), lack(now)].compactMap { $0 } + holds(now)
   }
 
   /// Said while checks come late because too many are scripts, or those take too long.

@@ -24,6 +24,8 @@ struct ListenerLayers {
   let matchesCertificates: Bool
   /// Each route's match for the paths of `PathReading`; empty unless a route has `auth`.
   let lenientMatches: UnsafeBufferPointer<RouteMatch>
+  /// That of its first route with `cache`. A request on any route may change a page.
+  let cache: UnsafePointer<CacheRecord>?
 }
 
 struct RouteLayers {

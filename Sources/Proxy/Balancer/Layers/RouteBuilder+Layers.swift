@@ -17,9 +17,11 @@ extension RouteBuilder {
   func layers(of listener: ListenerConfiguration) throws(BalancerFault) -> UnsafePointer<ListenerLayers>? {
     let auths = listener.routes.compactMap(\.auth)
     let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
-    let readsForwarded =
-      listener.forwardedClient != nil || listener.forwardedKeep != nil || listener.trustsProxies && [listener].hasCache
-    guard !auths.isEmpty || matchesCertificates || listener.compresses || readsForwarded else { return nil }
+    let readsForwarded = listener.forwardedClient != nil || listener.forwardedKeep != nil
+    let cache = listener.routes.first { $0.cache != nil }.flatMap { self.cache(of: $0, in: listener, requestLines: []) }
+    guard !auths.isEmpty || matchesCertificates || listener.compresses || readsForwarded || cache != nil else {
+      return nil
+    }
     var (reserved, matches): (Set<String>, [RouteMatch]) = (auths.isEmpty ? [] : Set(Self.pathOverrides), [])
     for case .forward(_, _, let copy) in auths { reserved.formUnion(copy) }
     // A client's own credentials claim no identity, and other routes may need them.
@@ -38,7 +40,7 @@ extension RouteBuilder {
       signInPools: memory.keep(try signInPools(of: listener).map(slot)),
       compression: listener.compress.map(rule), compresses: listener.compresses,
       matchesCertificates: matchesCertificates,
-      lenientMatches: memory.keep(matches))
+      lenientMatches: memory.keep(matches), cache: cache)
     return memory.keep([layers]).baseAddress
   }
 

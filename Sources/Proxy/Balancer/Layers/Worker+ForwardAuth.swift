@@ -63,7 +63,6 @@ extension Worker {
     // For a client's HEAD, the body of the response to our GET stays unread.
     if client.pointee.exchange.method.isHead { head.flags.remove(.keepAlive) }
     guard case .asking(let identity, let isLast) = layers.pointee.auth, head.status < 300 else {
-      if head.status == 500 { tellFailure(of: upstream.pointee.server, .authError) }
       // The parser has cut this hop-by-hop header, but a 407 needs it.
       for field in HeadFields(Text(start: receiveStart, count: Int(head.byteCount)))
       where field.name.spells("proxy-authenticate") { buffers.append(field.line, to: &layers.pointee.responseLines) }
@@ -75,6 +74,7 @@ extension Worker {
       upstream.pointee.stream.hold(receiveStart, count, &buffers)
       return true
     }
+    sample(client, of: upstream.pointee.server, isError: false)
     let copy = copiedHeaders(client, identity)
     keepHeaders(of: head, client, copy: copy)
     let took = UInt64(Self.microseconds(now.nanoseconds &- client.pointee.exchange.notes.began))

@@ -66,6 +66,7 @@ extension Worker {
   @inline(never)
   mutating func stoppedByLayers(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
     if stoppedByAuth(index, client, request, count) { return true }
+    if !request.head.method.isSafe { noteChange(client, request.head) }
     guard let route = route(of: client), let own = route.pointee.layers else { return false }
     client.pointee.exchange.pool = stickySide(client, request.head) ?? pool(of: route.pointee, for: request.source)
     if refusedByTemplates(index, client, request, count, own) { return true }

@@ -20,8 +20,6 @@ struct Housekeeper: ~Copyable {
 
   /// What the time-outs of checks are put off by when this thread was kept from them for as long.
   private static let noticedDelay = TimeSpan.milliseconds(10)
-  /// A storm of failures must not keep this thread from its checks.
-  private static let failureLookInterval = TimeSpan.milliseconds(5)
   /// Of its time this thread spends at most one part in so many on figures for the agent.
   private static let statusShare: Int64 = 100
   private static let longestStatusInterval = TimeSpan.seconds(5)
@@ -52,7 +50,7 @@ struct Housekeeper: ~Copyable {
   private var revisions: [(revision: UInt64, generation: UInt64)] = []
 
   private var rates = RateBook()
-  private var outliers = OutlierWatch()
+  private var ejections = EjectionWatch()
   private var logLosses = LogLosses()
   private var backlog = ReportQueue()
   private var quietening: [Quietening] = []
@@ -64,7 +62,6 @@ struct Housekeeper: ~Copyable {
   private var comingSockets: [Int32] = []
   private var earliestStatus = Instant(nanoseconds: 0)
   private var statusSentAt = Instant(nanoseconds: 0)
-  private var nextFailureLook = Instant(nanoseconds: 0)
   /// When it was last looked for events.
   private var lastLook = Instant(nanoseconds: 0)
   var nextStatus = Instant(nanoseconds: 0)
@@ -108,7 +105,7 @@ struct Housekeeper: ~Copyable {
       let now = Clock.monotonic
       takeEvents(timeout: .zero)
       note(registry.advance(now: now, poller: poller), now)
-      takeFailures(now)
+      if now >= ejections.nextRound(plane.shared) { judgeTraffic(now) }
       answerLate(now)
       if now >= sites.nextLook { followSites(now) }
       plane.lookForUnused(now)
@@ -157,7 +154,7 @@ struct Housekeeper: ~Copyable {
   }
 
   private var nextWake: Instant {
-    let failures = plane.shared.hasNewFailures.pointee.load(ordering: .relaxed) ? nextFailureLook : .distantFuture
+    let failures = ejections.nextRound(plane.shared)
     let next = min(nextStatus, plane.nextLook, failures, names.nextRound, watch.nextLook, sites.nextLook)
     return quietening.reduce(next) { min($0, $1.deadline + Self.grace) }
   }
@@ -272,6 +269,7 @@ struct Housekeeper: ~Copyable {
       tryAddressesOut(now)
       note(registry.apply(names.entries, news: [:]), now)
       followSites(now)
+      ejections.noteChange()
       wantStatus()
     } catch {
       plane.know(names, held)
@@ -301,6 +299,7 @@ struct Housekeeper: ~Copyable {
           cause: change.cause))
     }
     if changes.isEmpty { return }
+    ejections.noteChange()
     wantStatus()
     if !plane.holds.pools.isEmpty { holdsMayEnd = true }
   }
@@ -310,10 +309,6 @@ struct Housekeeper: ~Copyable {
   private mutating func lookAtWorkers(_ now: Instant) throws {
     let counters = plane.counters
     let ended = endedWorkers
-    registry.markRequests(now: now) { slot in counters.reduce(0) { $0 + $1.servers[slot].requests.current } }
-    let round = outliers.judge(plane, &registry, now: now)
-    note(round.changes, now)
-    for event in round.reports { report(event) }
     if let worker = watch.stuckWorker(
       now: now, turns: { ended.contains($0) ? nil : counters[$0].turns.pointee.current })
     {
@@ -321,17 +316,10 @@ struct Housekeeper: ~Copyable {
     }
   }
 
-  private mutating func takeFailures(_ now: Instant) {
-    guard now >= nextFailureLook,
-      plane.shared.hasNewFailures.pointee.exchange(false, ordering: .acquiringAndReleasing)
-    else { return }
-    nextFailureLook = now + Self.failureLookInterval
-    let counters = plane.counters
-    note(
-      registry.takeFailures(
-        plane.shared, listeners: plane.configuration.listeners,
-        requests: { slot in counters.reduce(0) { $0 + $1.servers[slot].requests.current } }, now: now),
-      now)
+  private mutating func judgeTraffic(_ now: Instant) {
+    ejections.judge(plane, &registry, now: now)
+    note(ejections.last.changes, now)
+    for event in ejections.last.reports { report(event) }
   }
 
   private mutating func takeReports(_ now: Instant) {
@@ -404,10 +392,11 @@ struct Housekeeper: ~Copyable {
         registry, unknownPools: names.unknownPools(now), now: now, warnings: warnings, rates: &rates)
       status.dns = plane.base.dns?.port == nil ? nil : sites.server?.figures
       status.hostOutages = plane.shared.nameFailures.outages(now: now)
-      status.failingServers = registry.failingServers(now: now)
+      status.failingServers = ejections.last.failingServers.isEmpty ? nil : ejections.last.failingServers
       status.cache = plane.cache.status(pools: plane.configuration.pools, now: now)
-      status.errorFindings = outliers.findings
+      status.errorFindings = ejections.last.findings
       report(.status(status))
+      if let pages = plane.cache.takeDeletions(now: now) { report(.pagesDeleted(pages)) }
     }
     // Those of thousands of servers take their time.
     let cost = Clock.monotonic - began
@@ -420,7 +409,9 @@ struct Housekeeper: ~Copyable {
   private mutating func allWarnings(_ now: Instant) -> [String] {
     let lost = logLosses.warning(dropped: plane.accessLog.figures.dropped, now: now)
     let recent = [plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now)].compactMap { $0 }
-    return [warnings, names.warnings, recent, plane.unknownClientWarnings, registry.warnings(now: now)].flatMap(\.self)
+    let failing = Array(ejections.last.warnings.values.sorted().prefix(4))
+    return [warnings, names.warnings, recent, plane.unknownClientWarnings, failing, registry.warnings(now: now)]
+      .flatMap(\.self)
   }
 
   mutating func report(_ report: BalancerReport) {

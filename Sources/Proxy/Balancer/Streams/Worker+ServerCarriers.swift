@@ -196,7 +196,7 @@ extension Worker {
     case .reset(let code):
       let (place, client) = (upstream.pointee.client, clients[upstream.pointee.client])
       // Servers reset streams at their clients' deadlines and mistakes, so this ejects no server.
-      noteFailure(of: upstream.pointee.server, .closed, isClients: true)
+      noteFailure(client, of: upstream.pointee.server, .closed, isClients: true)
       client.pointee.exchange.notes.ending = .serverReset
       if code == .cancel || client.pointee.exchange.isCall { client.pointee.stream.http2?.resetLater(code) }
       if client.pointee.exchange.headIsSent || client.pointee.exchange.isCall {
@@ -218,7 +218,7 @@ extension Worker {
     if client.pointee.exchange.headIsSent { return cutOff(place, client) }
     releaseServer(index, upstream, reuse: false, abortively: true)
     if retried(place, client, server, after: .streamRefused) { return }
-    noteFailure(of: server, .unavailable, isClients: client.pointee.exchange.isPastHolding)
+    noteFailure(client, of: server, .unavailable, isClients: client.pointee.exchange.isPastHolding)
     // Only the client still has the whole body, and this code tells it that sending it again is safe.
     if client.pointee.exchange.isPastHolding, !client.pointee.exchange.answerHasBegun,
       let stream = client.pointee.stream.http2

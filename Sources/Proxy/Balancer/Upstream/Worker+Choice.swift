@@ -87,6 +87,10 @@ extension Worker {
     let next = snapshot.pools[client.pointee.exchange.pool].terms.standIn
     // A fallback pool's 200 is no admission.
     if !next.exists || client.pointee.exchange.isWithAuthServer { return false }
+    // A maintenance page shows itself with 200 for any request.
+    if let layers = client.pointee.exchange.layers, layers.pointee.cache.role == .changes {
+      layers.pointee.cache.role = .mayChange
+    }
     client.pointee.exchange.pool = next
     client.pointee.exchange.cookieServer = .nobody
     return true
@@ -201,16 +205,20 @@ extension Worker {
   private func hashKey(
     _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ terms: PoolTerms
   ) -> UInt64 {
-    var values = PassedFieldValues(named: terms.hashName, in: head, scratch: headScratch)
-    let found: ByteRange? =
-      switch terms.hash {
-      case .header: values.next(bytes)
-      case .cookie: head.value(ofCookie: CookieName(terms.hashName), in: bytes)
-      case .uri: head.path
-      case .none, .source: nil
-      }
-    guard let found, !found.isEmpty else { return Rendezvous.key(of: client.pointee.source) }
+    guard let found = hashedPart(of: head, in: bytes, terms), !found.isEmpty else {
+      return Rendezvous.key(of: client.pointee.source)
+    }
     return StableHash.hash(bytes + found.offset, found.count)
+  }
+
+  func hashedPart(of head: RequestHead, in bytes: UnsafePointer<UInt8>, _ terms: PoolTerms) -> ByteRange? {
+    var values = PassedFieldValues(named: terms.hashName, in: head, scratch: headScratch)
+    return switch terms.hash {
+    case .header: values.next(bytes)
+    case .cookie: head.value(ofCookie: CookieName(terms.hashName), in: bytes)
+    case .uri: head.path
+    case .none, .source: nil
+    }
   }
 
   // MARK: Slow start

@@ -16,14 +16,17 @@ struct ServerLoad: ~Copyable {
   let connections = Atomic<Int32>(0)
   /// Clients that wait for this server and for no other, over all workers.
   let waiting = Atomic<Int32>(0)
-  /// Failures of live traffic, ever, and what the last one was (`ServerFailure`).
-  let failures = Atomic<UInt32>(0)
+  /// Since the slot's first use.
+  let failedConnections = Atomic<UInt32>(0)
+  /// The last `ServerFailure` since the main thread's last round, or 0.
   let lastFailure = Atomic<UInt32>(0)
   /// Connections to it, busy ones, idle ones and those that are being opened, over all workers; checks are not counted.
   let open = Atomic<Int32>(0)
   /// Of them, those in `SharedState.idle`.
   let sharedIdle = Atomic<Int32>(0)
-  private let padding: InlineArray<10, Int32> = .init(repeating: 0)
+  /// Since the last round: the clients that have met another failure than `ServerFailure.error`.
+  let unansweredClients = Atomic<UInt64>(0)
+  private let padding: InlineArray<8, Int32> = .init(repeating: 0)
 }
 
 /// Of a pool, written by all workers while clients wait.
@@ -162,6 +165,8 @@ struct SharedState: @unchecked Sendable {
   let hasNewFailures: UnsafeMutablePointer<Atomic<Bool>>
   /// By route: its ejected sides, as `SplitPlan.sides(in:)` reads them.
   let ejectedSides: UnsafeMutablePointer<Atomic<UInt64>> = ZeroPages.allocate(SnapshotMaker.routeCapacity)
+  /// By pool: most of its clients meet errors.
+  let outages: UnsafeMutablePointer<Atomic<Bool>> = ZeroPages.allocate(SnapshotMaker.poolCapacity)
   let idle: SharedIdle
   let vault: TLSVault
   /// By worker; each is used by its worker alone.
@@ -186,8 +191,7 @@ struct SharedState: @unchecked Sendable {
     listenerConnections = .allocate(capacity: SnapshotMaker.listenerCapacity)
   }
 
-  /// Of live traffic with a server, ever.
-  func failures(server: Int) -> UInt32 { serverLoads[server].failures.load(ordering: .relaxed) }
+  func failedConnections(server: Int) -> UInt32 { serverLoads[server].failedConnections.load(ordering: .relaxed) }
 
   func zero(server: Int) {
     (serverLoads + server).initialize(to: ServerLoad())

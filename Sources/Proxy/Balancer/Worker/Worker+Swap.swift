@@ -88,8 +88,7 @@ extension Worker {
       serverLists = Self.grown(serverLists, from: old.servers.count, to: next.servers.count, filling: WaitingList())
     }
     if next.pools.count > old.pools.count {
-      retryCredit = Self.grown(
-        retryCredit, from: old.pools.count, to: next.pools.count, filling: Self.initialRetryCredit)
+      retryBudgets = Self.grown(retryBudgets, from: old.pools.count, to: next.pools.count, filling: RetryBudget())
       poolLists = Self.grown(poolLists, from: old.pools.count, to: next.pools.count, filling: WaitingList())
       let moved = UnsafeMutablePointer<ServerTable>.allocate(capacity: next.pools.count)
       moved.moveInitialize(from: tables, count: old.pools.count)

@@ -102,8 +102,8 @@ struct Worker: ~Copyable {
   // By slot; as long as the snapshot's arrays, moved when those grow.
   /// Per pool.
   var tables: UnsafeMutablePointer<ServerTable>
-  /// Retries that are left, in hundredths, per pool.
-  var retryCredit: UnsafeMutablePointer<Int32>
+  /// By pool.
+  var retryBudgets: UnsafeMutablePointer<RetryBudget>
   /// Idle connections per server, most recently used first; `nobody` ends.
   var idleHeads: UnsafeMutablePointer<UpstreamIndex>
   /// Clients that wait for any server of a pool, and for one server only.
@@ -194,7 +194,7 @@ struct Worker: ~Copyable {
     headScratch = HeadScratch(fieldCount: 1)
     idleHeads = .allocate(capacity: 1)
     tables = .allocate(capacity: 1)
-    retryCredit = .allocate(capacity: 1)
+    retryBudgets = .allocate(capacity: 1)
     poolLists = .allocate(capacity: 1)
     serverLists = .allocate(capacity: 1)
     dueQueues.reserveCapacity(64)

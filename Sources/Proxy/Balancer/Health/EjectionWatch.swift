@@ -1,0 +1,139 @@
+// The main thread's part of ejection: in each round it gives the workers' samples to the rule, and carries out the findings.
+
+internal import Balancing
+internal import Control
+internal import Health
+internal import Kernel
+internal import Primitives
+internal import Synchronization
+
+struct EjectionWatch {
+  private static let longestRound: TimeSpan = .seconds(1)
+  /// A failure ends a round early, but a storm of them must not keep the main thread from its checks.
+  private static let shortestRound: TimeSpan = .milliseconds(50)
+  /// With thousands of servers, early rounds take at most one part in this many of the thread's time.
+  private static let costFactor: Int64 = 20
+
+  private struct Pool {
+    var servers: EjectionGroup = EjectionGroup()
+    var errors: PoolErrors = PoolErrors()
+  }
+
+  /// Only those that are not idle.
+  private var pools: [String: Pool] = [:]
+  private var splits: SplitWatch = SplitWatch()
+  private(set) var last: EjectionRound = EjectionRound(now: Instant(nanoseconds: 0))
+  private var isHurried: Bool = false
+  private var earliest: Instant = Instant(nanoseconds: 0)
+
+  func nextRound(_ shared: SharedState) -> Instant {
+    let isUrgent: Bool = isHurried || shared.hasNewFailures.pointee.load(ordering: .relaxed)
+    return max(earliest, isUrgent ? last.now : min(last.now + Self.longestRound, last.nextReturn))
+  }
+
+  /// Servers have changed, which may end an ejection.
+  mutating func noteChange() { isHurried = last.nextReturn != .distantFuture }
+
+  mutating func judge(_ plane: DataPlane, _ registry: inout ServerRegistry, now: Instant) {
+    var round: EjectionRound = EjectionRound(now: now)
+    let began: Instant = Clock.monotonic
+    isHurried = false
+    _ = plane.shared.hasNewFailures.pointee.exchange(false, ordering: .acquiringAndReleasing)
+    var before: [String: Pool] = exchange(&pools, with: [:])
+    for (place, slots) in plane.layout.servers.enumerated() {
+      let members: [EjectionGroup.Member] = slots.map { registry.member($0, plane, now: now) }
+      let name: String = plane.configuration.pools[place].name
+      var isInOutage: Bool = false
+      let isActive: Bool = members.contains { $0.sample.seen != 0 || $0.failsToConnect }
+      if var pool = before.removeValue(forKey: name) ?? (isActive ? Pool() : nil) {
+        judge(&pool, at: place, members, plane, registry, &round)
+        for (slot, member) in zip(slots, members) {
+          round.carryOut(pool.servers, member, on: slot, plane, &registry)
+        }
+        isInOutage = pool.errors.share != nil || pool.servers.isInOutage(members)
+        if !pool.servers.isIdle || !pool.errors.isIdle { pools[name] = pool }
+      }
+      plane.shared.outages[plane.layout.pools[place]].store(isInOutage, ordering: .relaxed)
+    }
+    splits.judge(plane, registry, &round)
+    last = round
+    earliest = now + min(max(Self.shortestRound, (Clock.monotonic - began) * Self.costFactor), Self.longestRound)
+  }
+
+  private func judge(
+    _ watched: inout Pool, at place: Int, _ members: [EjectionGroup.Member], _ plane: DataPlane,
+    _ registry: ServerRegistry, _ round: inout EjectionRound
+  ) {
+    let pool: PoolConfiguration = plane.configuration.pools[place]
+    watched.errors.judge(members.map(\.sample), window: pool.errorWindow, now: round.now)
+    if let share = watched.errors.share, !pool.isDetour {
+      round.add(.pool, of: pool.name, "pool \(pool.name) fails \(share.percent)% of its requests")
+    }
+    let isTroubled: Bool = !watched.servers.findings.isEmpty || members.contains(where: \.failsToConnect)
+    watched.servers.isReplaceable = isTroubled && registry.hasLargerSide(pool.name, plane.configuration.listeners)
+    watched.servers.hasLikeRequests = pool.hasComparableServers
+    watched.servers.judge(members, window: pool.errorWindow, now: round.now)
+  }
+}
+
+extension DataPlane {
+  func sample(_ take: (WorkerCounters) -> ResponseSample) -> ResponseSample {
+    counters.reduce(into: ResponseSample()) { $0.merge(take($1)) }
+  }
+}
+
+extension RegisteredServer {
+  /// Mutating, so that the compiler does not copy the whole server out of its array.
+  mutating func member(_ sample: ResponseSample) -> EjectionGroup.Member {
+    let works: Bool = !isSilent && configuration.hasAddress && health.verdict == .up && administration != .maint
+    return EjectionGroup.Member(
+      identity: traffic.identity,
+      role: !works ? .absent : administration == .ready && configuration.weight > 0 ? .serving : .resting,
+      weight: 1, settings: traffic.settings, sample: sample)
+  }
+
+  var takesClients: Bool { availability == .up && configuration.weight > 0 }
+}
+
+extension ServerRegistry {
+  /// Takes the workers' counts of one server.
+  fileprivate mutating func member(_ slot: Int, _ plane: DataPlane, now: Instant) -> EjectionGroup.Member {
+    let load: UnsafeMutablePointer<ServerLoad> = plane.shared.serverLoads + slot
+    var (last, unanswered): (ServerFailure?, UInt64) = (nil, 0)
+    if load.pointee.lastFailure.load(ordering: .relaxed) != 0 {
+      last = ServerFailure(
+        rawValue: UInt8(truncatingIfNeeded: load.pointee.lastFailure.exchange(0, ordering: .acquiring)))
+      unanswered = load.pointee.unansweredClients.exchange(0, ordering: .relaxed)
+    }
+    let failsToConnect: Bool? = servers[slot]?.takeFailures(
+      last: last, unanswered: unanswered, connections: plane.shared.failedConnections(server: slot),
+      requests: plane.counters.reduce(0) { $0 + $1.servers[slot].requests.current }, now: now)
+    if last != nil { schedule(slot) }
+    let sample: ResponseSample = plane.sample { $0.servers[slot].responses.take() }
+    guard var member = servers[slot]?.member(sample) else { preconditionFailure("the layout has registered servers") }
+    member.failsToConnect = failsToConnect == true
+    return member
+  }
+
+  /// Whether every route to this pool is a split with another healthy pool of at least the same share.
+  fileprivate func hasLargerSide(_ pool: String, _ listeners: [ListenerConfiguration]) -> Bool {
+    let sides: [String] = listeners.sides(of: pool).filter { side in
+      servers.contains { $0?.pool.name == side && $0?.takesClients == true }
+    }
+    return !sides.isEmpty
+      && listeners.flatMap(\.sharesByRoute.values).allSatisfy { shares in
+        guard let own = shares.first(where: { $0.pool == pool && $0.weight > 0 }) else { return true }
+        return shares.contains { sides.contains($0.pool) && $0.weight >= own.weight }
+      }
+  }
+}
+
+extension PoolConfiguration {
+  /// A hash of the URI or of a header sends one broken page or tenant to one server, although all would fail it.
+  fileprivate var hasComparableServers: Bool {
+    switch balance {
+    case .hash(.uri), .hash(.header): affinity == .source
+    default: true
+    }
+  }
+}
