@@ -22,7 +22,7 @@ listeners:
       - name: shop
         split: {app: 95, canary: 5}  # afloat switch shop --to canary=25
         # Visitors get the last good copy of each public page while the application is down.
-        cache: {last_good: 24h, ignore_cookies: [_ga*], warm: ["https://www.example.org/"]}
+        cache: {last_good: 24h, ignore_cookies: [_ga*], ignore_query: [utm_*, mc_*], warm: ["https://www.example.org/"]}
         headers:
           request: {set: {X-Real-IP: {template: "{source}"}}}
           on_response: [{match: {status: 400-599}, set: {Cache-Control: no-store}}]
