@@ -1,8 +1,9 @@
-"""An autoscaler replaces a fleet of 30 real agents under traffic, three times. The last replacement happens beside a rolling run."""
+"""An autoscaler replaces a fleet of 30 real agents under traffic, three times, and once more beside a rolling run."""
 
 from concurrent.futures import ThreadPoolExecutor
+from subprocess import CompletedProcess
 
-from lab import wait_until
+from lab import Agent, wait_until
 from lab.zone import Server, Zone, ask, succeeded
 
 ZONE = {"heartbeat": "250ms", "cluster": {"forget_after": "10s", "max_draining": "{app: 20%}"}}
@@ -38,18 +39,24 @@ def replace(zone: Zone, fleet: list[Server], invitation: list[str], threads: Thr
     return result
 
 
+def finish_run(member: Agent) -> CompletedProcess[str]:
+    """A run stops at a server that is terminated during its turn, and keeps that server's name until it is skipped."""
+    for _ in range(SIZE):
+        if (done := member.afloat("rolling", timeout=600)).returncode != 4:
+            break
+        succeeded(member.afloat("rolling", "--resume", "--skip", "--detach"))
+    return done
+
+
 def test_the_fleet_is_replaced_three_times(zone: Zone) -> None:
     fleet, invitation, n1 = zone.add(SIZE), zone.invite("app"), zone["n1"]
-    with zone.traffic(rate=100, timeout=15_000) as traffic, ThreadPoolExecutor(BATCH) as threads:
-        for has_run in (False, False, True):
-            if has_run:
-                succeeded(n1.afloat("rolling", "--label", "app", "--timeout", "30s", "--detach", "--", "sleep", "1"))
+    with zone.traffic(rate=100, timeout=15_000) as traffic, ThreadPoolExecutor(BATCH + 1) as threads:
+        for _ in range(3):
             fleet = replace(zone, fleet, invitation, threads)
-        # A run stops at a server that is terminated during its turn.
-        for _ in range(SIZE):
-            if (done := n1.afloat("rolling", timeout=600)).returncode != 4:
-                break
-            succeeded(n1.afloat("rolling", "--resume", "--skip", "--detach"))
+        succeeded(n1.afloat("rolling", "--label", "app", "--timeout", "30s", "--detach", "--", "sleep", "1"))
+        run = threads.submit(finish_run, n1)
+        fleet = replace(zone, fleet, invitation, threads)
+        done = run.result()
         assert done.returncode in (0, 7), done.stdout
         wait_until(lambda: all(ask(agent, "status")["verdict"] == "OK" for agent in zone.agents + fleet), 90, "the status OK", every=1)
         seen = traffic.stop()

@@ -47,7 +47,7 @@ def test_an_outage_of_the_members_costs_no_server_without_an_agent_its_place(zon
     servers = zone.add(2)
     for server in servers:
         server.kill()
-    time.sleep(6)
+    time.sleep(34)
     for server in servers:
         zone.lan.silence(server.host)
     wait_until(lambda: all(row["down"] for agent in zone.agents for row in zone.rows(agent).values()), 20, "servers that are down")

@@ -53,7 +53,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .unknown:
       "the core member has no record of this server (if this persists, run `afloat leave --force` and join again)"
     case .forgotten:
-      "this server has left the zone, or was forgotten with `afloat forget` (run `afloat join` to add it again)"
+      "this server has left the zone, or was forgotten by `afloat forget` or cluster.forget_after (run `afloat join` to add it again)"
     case .moved:
       "this server is registered under another address; the new address is accepted once the old one is unreachable"
     case .tooFast:

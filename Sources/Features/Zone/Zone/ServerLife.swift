@@ -68,8 +68,8 @@ package struct ServerLife: Sendable {
     isSilent && health == .unused && !isLost || [lastHeard, lastPass].contains { $0 ?? moment > moment }
   }
 
-  /// Its application has outlived its agent, so the agent's return would not end an outage.
-  var hasServedAlone: Bool { lastPass.map { $0 > since + ZoneTiming.silence } ?? false }
+  /// Its application has outlived its agent by more than a shutdown takes, so the agent may not return after an outage.
+  var hasServedAlone: Bool { lastPass.map { $0 > since + ZoneTiming.goneAfter } ?? false }
 
   private var isAbandoned: Bool { isAbsent && !isDrained && !isTakenOut }
 

@@ -108,7 +108,12 @@ package struct ZoneDesk: Sendable {
     let owners: [ServerRecord] = register.records.values.filter {
       $0.address.value == address && register.counts($0.serial)
     }
-    for owner in owners.sorted(by: { ($0.address.stamp, $0.name) < ($1.address.stamp, $1.name) }).dropLast() {
+    // A report proves more than the stamps, which come from different clocks.
+    func claim(_ owner: ServerRecord) -> (Int, WriteStamp, NodeName) {
+      let life: ServerLife? = roster[owner.serial]
+      return (life?.isLost == true ? 0 : life?.contact == .heard ? 2 : 1, owner.address.stamp, owner.name)
+    }
+    for owner in owners.sorted(by: { claim($0) < claim($1) }).dropLast() {
       roster.lose(owner.serial, now: now)
     }
   }
@@ -285,7 +290,9 @@ package struct ZoneDesk: Sendable {
   /// Call at the interval `ZoneTiming.sweep`.
   package mutating func sweep(now: Instant) {
     for serial in roster.sweep(now: now) {
-      if let record = register.records[serial] { effects.append(.event(.silent, record.name)) }
+      guard let record = register.records[serial] else { continue }
+      effects.append(.event(.silent, record.name))
+      loseFormerOwners(of: record.address.value, now: now)
     }
   }
 

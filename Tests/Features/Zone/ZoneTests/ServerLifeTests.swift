@@ -69,6 +69,13 @@ import Zone
     #expect(lost.isEmpty)
   }
 
+  @Test func `a whole fleet that stops its agents before its applications is lost`() {
+    pass(10, hearing: [])
+    serving = []
+    pass(5, hearing: [])
+    #expect(lost == [1, 2, 3])
+  }
+
   func restarted(with verdicts: Roster.Verdicts = Roster.Verdicts()) -> ZoneDesk {
     ZoneDesk(
       node: zone.name(8), register: zone.desk.register, verdicts: verdicts, reserved: zone.desk.reserved, now: zone.now)
