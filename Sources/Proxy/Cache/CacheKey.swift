@@ -30,6 +30,13 @@ package struct CacheKey {
     return rule.appendBare(target, to: &output)
   }
 
+  package var url: String {
+    var rest: Text = Text(rebasing: text[Self.hostOffset...])
+    let (host, target): (Text, Text) = (rest.take(upTo: "\n"), rest.take(upTo: "\n"))
+    return (text[Self.hostOffset - 1] == 1 ? "https://" : "http://")
+      + String(decoding: Array(host) + target, as: UTF8.self)
+  }
+
   /// Identifies the host and the target on all members, whatever the route, the scheme, the port and the spelling are.
   package var urlID: UInt64 {
     var rest: Text = Text(rebasing: text[Self.hostOffset...])

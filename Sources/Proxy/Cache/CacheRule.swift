@@ -100,7 +100,7 @@ package struct CacheRule {
       let usual: [6 of StaticString] = [
         "content-", "x-forwarded-", "forwarded", "cache-control", "expect", "x-requested-with",
       ]
-      return !headers.contains(field.name)
+      return !isHarmless(field.name)
         && !usual.indices.contains { NameList.begins(field.name, withLowercase: Text(usual[$0])) }
     }
   }
@@ -120,15 +120,20 @@ package struct CacheRule {
         if directives.prohibition != nil || directives.isAmbiguous { use = .serves(.requestForbids) }
       } else if NameList.equal(field.name, "x-requested-with") {
         // Android names the app here, such as org.example.mail. A script says XMLHttpRequest, and may want a fragment.
-        if !field.value.contains(UInt8(ascii: ".")) && !headers.contains(field.name) {
+        if !field.value.contains(UInt8(ascii: ".")) && !isHarmless(field.name) {
           return .none(.header(field.name))
         }
-      } else if !origin.take(field, into: &key), !headers.contains(field.name) {
+      } else if !origin.take(field, into: &key), !isHarmless(field.name) {
         return .none(.header(field.name))
       }
       lines.append(field.line)
     }
     return use
+  }
+
+  /// CloudFront's other headers describe a visitor's place and device, but these name its certificate.
+  private func isHarmless(_ header: Text) -> Bool {
+    headers.contains(header) && !NameList.begins(header, withLowercase: Text("cloudfront-viewer-cert"))
   }
 
   private func objection(toCookies value: Text) -> Skip? {

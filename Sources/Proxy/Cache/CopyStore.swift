@@ -89,6 +89,13 @@ package final class CopyStore: Sendable {
     }
   }
 
+  /// Whether the page has a copy, and no anonymous request for it has failed just now.
+  package func isInDoubt(_ key: CacheKey, now: Instant) -> Bool {
+    withPage(key) { _, page in
+      page?.copies.isEmpty == false && page?.failedAt.map { now - $0 < Self.failureLifetime / 2 } != true
+    }
+  }
+
   // MARK: Writing
 
   /// Nil if the response need not be captured.
@@ -130,8 +137,11 @@ package final class CopyStore: Sendable {
           && ($0.madeAt <= outdatedAt || !$0.isFresh(at: now) || $0.isUpdated(by: response, at: now))
       }
     }
-    for copy in due
-    where copy.variant.covers(Variant(response: response, coding: Text(""), request: request.lines, pool: 0)) {
+    for copy in due {
+      guard copy.variant.covers(Variant(response: response, coding: Text(""), request: request.lines, pool: 0)) else {
+        _ = outdate(request.key.id, at: now)
+        return
+      }
       guard let renewed = copy.head(updatedBy: response).withUnsafeBufferPointer({ renewed(copy, head: $0, rule, now) })
       else {
         continue

@@ -169,7 +169,8 @@ package struct EjectionGroup: Sendable {
     }
     var workingCount: Int = members.count(where: works)
     // One client's retries do not make a member busy.
-    let busy: [UInt64] = streaks.filter { $0.value.recentClients.nonzeroBitCount > 1 }.map(\.key)
+    let busy: [UInt64] = members.filter { works($0) && streaks[$0.identity]?.recentClients.nonzeroBitCount ?? 0 > 1 }
+      .map(\.identity)
     for suspect in suspects where !isEjected(suspect.member.identity) {
       let (member, cause): (Member, Cause) = (suspect.member, suspect.cause)
       // Idle peers, such as a backup, cannot show that they do better. So they get their chance.
@@ -183,7 +184,8 @@ package struct EjectionGroup: Sendable {
       if fits && peerCount > 0 || isReplaceable && cause == .connections && settings.atMostPercent > 0 {
         (ejectedWeight, workingCount) = (ejectedWeight + member.weight, peerCount)
         // A failed connection is retried on another server, so a new trial harms no client.
-        finding.ejectionCount = cause == .connections ? 1 : min(finding.ejectionCount + 1, Self.longestEjectionFactor)
+        finding.ejectionCount =
+          cause == .connections || !suspect.isProven ? 1 : min(finding.ejectionCount + 1, Self.longestEjectionFactor)
         (finding.state, finding.until) = (.ejected, now + settings.eject * finding.ejectionCount)
         forgive(member.identity)
       }

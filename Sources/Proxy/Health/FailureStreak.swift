@@ -29,6 +29,7 @@ struct FailureStreak: Sendable {
   private var peerSuccesses: Int = 0
   private var began: Instant = Instant(nanoseconds: 0)
   private var failedAt: Instant?
+  private var hasFailedLately: Bool = false
   private var isMixed: Bool = false
   /// The clients that have failed since the member was last clean, and the successes since its last failure.
   private var failedClients: UInt64 = 0
@@ -40,8 +41,8 @@ struct FailureStreak: Sendable {
   var isBroad: Bool { clients.nonzeroBitCount >= ResponseSample.severalClients }
 
   var isOutdone: Bool { peerSuccesses >= Self.leastPeerSuccesses }
-  /// The clients that it has served in the last seconds, or has failed since it was last clean.
-  var recentClients: UInt64 { served.reduce(failedClients) { $0 | $1.clients } }
+  /// The clients that it has served or failed in the last seconds.
+  var recentClients: UInt64 { served.reduce(hasFailedLately ? failedClients : 0) { $0 | $1.clients } }
 
   mutating func add(_ sample: ResponseSample, longestGap: TimeSpan, now: Instant) {
     let second: Int64 = now.nanoseconds / 1_000_000_000
@@ -61,6 +62,7 @@ struct FailureStreak: Sendable {
       clients |= sample.failed
     }
     if sample.failed != 0 { (failedAt, successCount, failedClients) = (now, 0, failedClients | sample.failed) }
+    hasFailedLately = failedAt.map { now - $0 < .seconds(Self.servedSeconds) } ?? false
   }
 
   /// The clients of this round whose success is no accident.

@@ -97,7 +97,6 @@ import Testing
     bench.respond(
       status: 304, with: ["ETag: W/\"a\"", "x-both: 3", "Content-Length: 0", "Cache-Control: stale-if-error=9"])
     bench.respond(status: 304, with: ["ETag: \"a\"", "X-Old: 2", "Set-Cookie: id=ann"])
-    bench.respond(status: 304, with: ["ETag: \"a\"", "X-Old: 3", "Vary: Origin"])
     let head = bench.copy().map { copy in withExtendedLifetime(copy) { String(decoding: copy.head, as: UTF8.self) } }
     #expect(head == "HTTP/1.1 200 X\r\nETag: \"a\"\r\nX-Old: 1\r\nx-both: 3\r\nCache-Control: stale-if-error=9\r\n")
     #expect(bench.body() == "page")
@@ -105,6 +104,14 @@ import Testing
     #expect(bench.body() == nil)
     bench.store.purge(now: bench.now) { _ in true }
     #expect(bench.store.byteCount == 0)
+  }
+
+  @Test func `end with a 304 that varies by a further header`() {
+    let bench = Bench()
+    bench.respond(with: ["ETag: \"a\""])
+    bench.awaitRefresh()
+    bench.respond(status: 304, with: ["ETag: \"a\"", "Vary: Cookie"])
+    #expect(bench.body() == nil)
   }
 
   @Test func `of warm and popular pages outlast one client's repeated crawl and its variants`() {

@@ -8,7 +8,8 @@ import Testing
 @Suite struct `The policy of last good copies` {
   @Test(arguments: [
     "Authorization: Bearer x", "X-Api-Key: k", "Cookie: _ga=1; session=s", "Cookie: secret", "Range: bytes=0-1",
-    "Cache-Control: no-store", "X-Forwarded-User: ann", "Client-Cert: :AA==:", "If-Match: \"a\"",
+    "Cache-Control: no-store", "X-Forwarded-User: ann", "Client-Cert: :AA==:", "CloudFront-Viewer-Cert-Subject: CN=ann",
+    "If-Match: \"a\"",
   ])
   func `stores nothing for a request that may be personal, and lets it delete nothing`(_ header: String) {
     let bench = Bench()

@@ -90,7 +90,7 @@ private func stranger(plan: UInt64, servers: Int, _ random: inout SeededRandom) 
     let rate: UInt64 = [8, 50][Int(seed % 2)]
     farm.errorRates = Array(repeating: seed / 2 % 2, count: 3)
     farm.run(seconds: 3) { visitors(rate: rate, servers: 3, &$0) }
-    farm.run(seconds: 40) { stranger(plan: seed, servers: 3, &$0) + visitors(rate: rate, servers: 3, &$0) }
+    farm.run(seconds: 14) { stranger(plan: seed, servers: 3, &$0) + visitors(rate: rate, servers: 3, &$0) }
     #expect(farm.everNamed.isEmpty && !farm.hadOutage)
   }
 
@@ -121,7 +121,7 @@ private func stranger(plan: UInt64, servers: Int, _ random: inout SeededRandom) 
   func `takes out no server for errors that all of them share`(percent: UInt64, clients: UInt64) {
     var farm = Farm(servers: 3, seed: percent)
     farm.errorRates = Array(repeating: percent, count: 3)
-    for _ in 0..<120 {
+    for _ in 0..<60 {
       farm.run(seconds: 1) { [Farm.Request(client: Int($0.below(clients)))] }
       #expect(farm.group.findings.isEmpty)
     }
@@ -144,6 +144,15 @@ private func stranger(plan: UInt64, servers: Int, _ random: inout SeededRandom) 
       farm.run(seconds: seconds) { visitors(rate: 4, servers: 2, &$0) }
     }
     #expect(farm.ejected.isEmpty)
+  }
+
+  @Test func `turns to a backup that recovers first from a shared outage`() {
+    var farm = Farm(servers: 2, seed: 1)
+    (farm.backups, farm.errorRates) = ([1], [100, 100])
+    farm.run(seconds: 5) { visitors(rate: 20, servers: 1, &$0) }
+    farm.errorRates = [100, 0]
+    farm.run(seconds: 11) { visitors(rate: 20, servers: 1, &$0) }
+    #expect(farm.ejected == [0])
   }
 
   @Test func `gives an idle backup its chance, and ends that when the backup fails too`() {

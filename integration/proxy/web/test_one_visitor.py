@@ -32,10 +32,10 @@ pools:
 
 
 class Application:
-    """Three servers. Each fails a request that ends in `fail=HOW`, or any request while it is in `broken`."""
+    """Three servers. Each fails a request that ends in `fail=HOW`, or all but its style sheets while it is in `broken`."""
 
     def __init__(self, site):
-        self.site, self.broken, self.pages, self.warmed = site, {}, {}, []
+        self.site, self.broken, self.pages, self.warmed = site, {}, {"/warm": "<script src=/site.css></script>"}, []
         for number in range(3):
             site.serve(8080 + number, request_loop(lambda server, wire, head, _, n=number: self.respond(f"s{n + 1}", server, wire, head)))
         self.agent = site.start(CONFIGURATION).agent
@@ -43,14 +43,14 @@ class Application:
     def respond(self, name, server, wire, head):
         server.heads.clear()
         method, target, _ = head.first.split()
-        failure = self.broken.get(name) or (target + head.get("cookie")).partition("fail=")[2]
+        failure = not target.endswith(".css") and self.broken.get(name) or (target + head.get("cookie")).partition("fail=")[2]
         if failure == "close":
             raise EOFError
         body = self.pages.get(target.partition("?")[0], name)
         status = failure or (404 if body is None else 200 if method != "PUT" else 201)
-        wire.send(f"HTTP/1.1 {status} X\r\nContent-Length: {len(body or '')}\r\n\r\n{body or ''}")
+        wire.send(f"HTTP/1.1 {status} X\r\nContent-Type: text/html\r\nContent-Length: {len(body or '')}\r\n\r\n{body or ''}")
         if head.get("user-agent").startswith("afloat/"):
-            self.warmed.append(body)
+            self.warmed.append(target)
 
     def ask(self, client, target="/", cookie="", method="GET", port=80):
         fields = f"X-Forwarded-For: {client}\r\n" + (f"Cookie: {cookie}\r\n" if cookie else "")
@@ -96,7 +96,7 @@ def test_one_client_with_arbitrary_requests_changes_nothing_for_fifty_others(fre
         assert observe(application, seed, has_stranger=True) == usual, f"seed {seed}"
 
 
-@pytest.mark.parametrize(("failure", "clients"), [("503", VISITORS), ("close", [STRANGER]), ("500", [STRANGER])])
+@pytest.mark.parametrize("failure, clients", [("503", VISITORS), ("close", [STRANGER]), ("500", [STRANGER])])
 def test_a_server_that_fails_all_requests_goes_and_returns_before_the_sorry_site(fresh, failure, clients):
     application = Application(fresh)
     application.broken = {"s2": failure}
@@ -131,17 +131,31 @@ def test_a_provoked_error_gets_no_copy_but_an_outage_does(fresh):
     wait_until(lambda: "pool_on_copies" in [one["code"] for one in application.agent.query("status")["conditions"]], 10, "the condition")
 
 
+def test_one_signed_in_visitor_gets_copies_in_an_outage_that_spares_static_files(fresh):
+    application, pages = Application(fresh), [f"/page/{number}" for number in range(5)]
+    for target in pages:
+        application.ask(VISITORS[0], target)
+    application.fail("502")
+
+    def is_served(target):
+        return [application.ask(VISITORS[1], path, "id=ann")[0].status for path in (target, "/a.css", "/b.css")] == [200] * 3
+
+    wait_until(lambda: [is_served(target) for target in pages[:2]] == [True] * 2, 10, "the probed pages", every=0.3)
+    assert all(map(is_served, pages[2:]))
+
+
 def test_a_change_ends_a_copy_and_refreshes_a_warm_page(fresh):
     application = Application(fresh)
     changes = {"/deleted": ("DELETE", "id=ann"), "/posted": ("POST", "id=ann"), "/put": ("PUT", ""), "/refused": ("POST", "fail=403"),
-               "/anonymous": ("POST", ""), "/shown": ("DELETE", ""), "/warm": ("PATCH", "id=ann")}
-    wait_until(lambda: application.agent.query("cache")["copies"], 10, "the warm page")
+               "/anonymous": ("POST", ""), "/shown": ("DELETE", ""), "/warm": ("PATCH", "id=ann"), "/site.css": ("POST", "a=b")}
+    wait_until(lambda: application.agent.query("cache")["copies"] == 2, 10, "the warm page")
     for target in changes:
         application.ask(VISITORS[0], target)
     application.pages["/warm"] = "edited"
+    application.warmed.clear()
     for target, (method, cookie) in changes.items():
         application.ask(VISITORS[1], target, cookie, method)
-    wait_until(lambda: "edited" in application.warmed, 10, "the new fetch")
+    wait_until(lambda: set(application.warmed) == {"/warm", "/site.css"}, 10, "the new fetches")
     application.fail()
     with invariant():
         assert not any(application.has_copy(target) for target in ("/deleted", "/posted", "/put"))

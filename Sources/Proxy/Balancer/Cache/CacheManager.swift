@@ -108,6 +108,15 @@ final class CacheManager {
     }
   }
 
+  func probe(_ url: PageURL, on listener: String, port: UInt16) {
+    do {
+      try Threads.start("cache probe") { [visitor, cache] in
+        _ = visitor.visit(url, on: listener, probing: port)
+        cache.probe.end(now: Clock.monotonic)
+      }
+    } catch { cache.probe.end(now: Clock.monotonic) }
+  }
+
   private func fetch(_ url: PageURL, token: UInt64) -> CacheResult? {
     // Behind NAT or a CDN, the URL's port is that of no listener.
     let bound: [ListenerConfiguration] = listeners.filter { $0.bind.contains { $0.port == url.port } }

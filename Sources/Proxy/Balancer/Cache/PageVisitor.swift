@@ -18,6 +18,8 @@ struct Visit: Sendable {
   let number: UInt16
   let listener: String
   let url: PageURL
+  /// The local port of a probe; nil for other visits.
+  let probedPort: UInt16?
 }
 
 struct PageVisitor: Sendable {
@@ -26,15 +28,17 @@ struct PageVisitor: Sendable {
   let cache: SharedCache
   let mailbox: Mailbox
 
-  func visit(_ url: PageURL, on listener: String) -> VisitOutcome {
+  func visit(_ url: PageURL, on listener: String, probing port: UInt16? = nil) -> VisitOutcome {
     let number: UInt16 = cache.beginVisit()
     let failure: String
-    do { failure = try fetch(url, on: listener, number: number) } catch { failure = "\(error)" }
+    do { failure = try fetch(url, on: listener, probing: port, number: number) } catch { failure = "\(error)" }
     return cache.endVisit(number) ?? .skipped(failure)
   }
 
   /// Reads the response to its end. Returns the cause for the case that the cache has noted none.
-  private func fetch(_ url: PageURL, on listener: String, number: UInt16) throws(SystemError) -> String {
+  private func fetch(_ url: PageURL, on listener: String, probing port: UInt16?, number: UInt16) throws(SystemError)
+    -> String
+  {
     let poller: Poller = try Poller(capacity: 1)
     let (raw, other): (Int32, Int32) = try StreamSocket.pair()
     defer { StreamSocket.close(raw) }
@@ -42,7 +46,7 @@ struct PageVisitor: Sendable {
       ("GET \(url.target) HTTP/1.1\r\nHost: \(url.authority)\r\nUser-Agent: afloat/\(Software.version)\r\n"
         + "Accept: */*\r\nConnection: close\r\n\r\n").utf8)
     _ = StreamSocket.send(raw, request, request.count)
-    mailbox.post(.visit(Visit(raw: other, number: number, listener: listener, url: url)))
+    mailbox.post(.visit(Visit(raw: other, number: number, listener: listener, url: url, probedPort: port)))
     try poller.add(raw, .read, token: 0)
     let deadline: Instant = Clock.monotonic + Self.timeout
     var (area, start): ([UInt8], [UInt8]) = (Array(repeating: 0, count: 64 * 1024), [])
@@ -85,15 +89,15 @@ extension Worker {
     shared.listenerConnections[listener].wrappingAdd(1, ordering: .relaxed)
     let client: Client = clients[index]
     client.pointee.isOpen = true
-    client.pointee.isVisit = true
+    (client.pointee.isVisit, client.pointee.isProbe) = (true, visit.probedPort != nil)
     client.pointee.isSecure = visit.url.isSecure
     client.pointee.listener = Int32(listener)
     client.pointee.address = Visit.address
     client.pointee.port = visit.number
-    client.pointee.localPort = visit.url.port
+    client.pointee.localPort = visit.probedPort ?? visit.url.port
     client.pointee.stream.descriptor = visit.raw
     client.pointee.idleSince = tick
-    proxiedTo[index] = Endpoint(address: Visit.address, port: visit.url.port)
+    proxiedTo[index] = Endpoint(address: Visit.address, port: client.pointee.localPort)
     timers.set(index, tick &+ snapshot.listeners[listener].requestHead)
     watch(index, client)
   }

@@ -36,6 +36,7 @@ final class SharedCache: Sendable {
   private static let failureLifetime: TimeSpan = .seconds(15)
 
   let store: CopyStore = CopyStore(seed: (.random(in: 0 ... .max), .random(in: 0 ... .max)))
+  let probe: OutageProbe = OutageProbe()
   private let nextSample: Atomic<Int64> = Atomic(0)
   private let samples: Mutex<[Sample]> = Mutex([])
   /// By the hash of the pool's name.

@@ -22,6 +22,9 @@ final class Warmer: Sendable {
     var reason: String?
     /// See `Copy.ids`.
     var ids: [UInt64] = []
+    /// By the same identifiers.
+    var assets: [UInt64: PageURL] = [:]
+    var outdatedAssets: Set<PageURL> = []
     /// A deletion makes the page due, but not before this time.
     var earliest: Instant = Instant(nanoseconds: 0)
     /// A deletion has come since the last fetch began.
@@ -66,12 +69,15 @@ final class Warmer: Sendable {
     wakeUp.signal()
   }
 
-  /// Fetches the pages with these identifiers of `CacheKey` soon.
+  /// Fetches the pages and assets with these identifiers of `CacheKey` soon.
   func refresh(_ ids: [UInt64], now: Instant) {
     if ids.isEmpty { return }
     let ids: Set<UInt64> = Set(ids)
     state.withLock { state in
-      for (page, progress) in state.pages where !ids.isDisjoint(with: progress.ids) {
+      for (page, progress) in state.pages {
+        let assets: [PageURL] = progress.assets.filter { ids.contains($0.key) }.map(\.value)
+        if assets.isEmpty && ids.isDisjoint(with: progress.ids) { continue }
+        state.pages[page]?.outdatedAssets.formUnion(assets)
         state.pages[page]?.due = min(progress.due, max(now, progress.earliest))
         state.pages[page]?.isOutdated = true
       }
@@ -104,13 +110,20 @@ final class Warmer: Sendable {
       }
       if generation != lastGeneration || fetchedAt.count > Self.largestRememberedCount { fetchedAt = [:] }
       lastGeneration = generation
-      state.withLock { $0.pages[page]?.isOutdated = false }
+      let outdated: Set<PageURL> = state.withLock { state in
+        state.pages[page]?.isOutdated = false
+        defer { state.pages[page]?.outdatedAssets = [] }
+        return state.pages[page]?.outdatedAssets ?? []
+      }
+      for url in outdated { fetchedAt[WarmPage(listener: page.listener, url: url, every: page.every)] = nil }
       let outcome: VisitOutcome = visitor.visit(page.url, on: page.listener)
       state.withLock { state in
         guard state.generation == generation, let before = state.pages[page] else { return }
         state.pages[page] = Self.progress(of: page, after: outcome, before, now: Clock.monotonic)
       }
-      if case .kept(let copy) = outcome { fetchAssets(of: page, copy, generation: generation, &fetchedAt) }
+      if case .kept(let copy) = outcome {
+        fetchAssets(of: page, copy, first: outdated, generation: generation, &fetchedAt)
+      }
       Threads.sleep(Self.pause)
     }
   }
@@ -119,15 +132,15 @@ final class Warmer: Sendable {
     -> Progress
   {
     let retry: TimeSpan = BackOff(from: shortestInterval, to: page.every).delay(afterFailures: before.failureCount)
-    var next: Progress = Progress(
-      due: now + retry, failureCount: before.failureCount + 1, ids: before.ids, earliest: now + shortestInterval)
+    var next: Progress = before
+    (next.due, next.failureCount, next.reason, next.earliest) = (
+      now + retry, before.failureCount + 1, nil, now + shortestInterval
+    )
     switch outcome {
     case .kept(let copy):
       // A copy must not expire between two rounds.
       let every: TimeSpan = min(page.every, copy.lifetime.map { $0 / 2 } ?? page.every)
-      (next.due, next.failureCount, next.ids) = (
-        max(next.earliest, now + every), 0, copy.ids
-      )
+      (next.due, next.failureCount, next.ids) = (max(next.earliest, now + every), 0, copy.ids)
     case .served: break
     case .skipped(let reason): next.reason = reason
     }
@@ -136,14 +149,15 @@ final class Warmer: Sendable {
   }
 
   /// Follows the links of the page and of its style sheets, up to `PageLinks.largestCount` in all.
-  private func fetchAssets(of page: WarmPage, _ copy: Copy, generation: UInt64, _ fetchedAt: inout [WarmPage: Instant])
-  {
+  private func fetchAssets(
+    of page: WarmPage, _ copy: Copy, first: Set<PageURL>, generation: UInt64, _ fetchedAt: inout [WarmPage: Instant]
+  ) {
     func links(in copy: Copy, at url: PageURL) -> [PageURL] {
       withExtendedLifetime(copy) {
         PageLinks.find(in: copy.body, type: copy.header("content-type") ?? .empty).compactMap(url.resolve)
       }
     }
-    var waiting: ArraySlice<PageURL> = links(in: copy, at: page.url)[...]
+    var waiting: ArraySlice<PageURL> = (Array(first) + links(in: copy, at: page.url))[...]
     var seen: Set<PageURL> = [page.url]
     while seen.count <= PageLinks.largestCount, let url = waiting.popFirst(),
       state.withLock({ $0.generation == generation })
@@ -154,6 +168,11 @@ final class Warmer: Sendable {
       Threads.sleep(Self.pause)
       fetchedAt[asset] = Clock.monotonic
       guard case .kept(let kept) = visitor.visit(url, on: page.listener) else { continue }
+      state.withLock { state in
+        // Each release gives its assets new names.
+        if state.pages[page]?.assets.count ?? 0 > Self.largestRememberedCount { state.pages[page]?.assets = [:] }
+        for id in kept.ids { state.pages[page]?.assets[id] = url }
+      }
       // A missing asset may yield the application's front page, whose links are not wanted.
       if kept.header("content-type")?.starts(with: "text/css".utf8) == true { waiting += links(in: kept, at: url) }
     }

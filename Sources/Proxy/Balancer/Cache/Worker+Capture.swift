@@ -101,7 +101,8 @@ extension Worker {
   func pageRequest(_ client: Client, _ layer: CacheLayer) -> PageRequest {
     PageRequest(
       key: CacheKey(layer.key.text), lines: layer.lines.text, pool: layer.pool, client: bit(of: client),
-      began: Instant(nanoseconds: client.pointee.exchange.notes.began), isWarming: client.pointee.isVisit)
+      began: Instant(nanoseconds: client.pointee.exchange.notes.began),
+      isWarming: client.pointee.isVisit && !client.pointee.isProbe)
   }
 
   private func exclusion(of client: Client, _ request: RouteRequest, _ record: UnsafePointer<CacheRecord>) -> Skip? {
@@ -129,6 +130,7 @@ extension Worker {
     if role == .changes || role == .mayChange {
       return finishChange(client, layers.pointee.cache, status: status)
     }
+    if client.pointee.isProbe { return noteSkip(.status(status), client) }
     guard let record = cacheRecord(client, layers) else { return }
     let request: PageRequest = pageRequest(client, layers.pointee.cache)
     guard request.pool == hash(of: client.pointee.exchange.pool) else { return noteSkip(.otherPool, client) }

@@ -3,6 +3,7 @@
 
 internal import Balancing
 internal import Cache
+internal import Control
 internal import HTTP1
 internal import Primitives
 internal import Synchronization
@@ -49,15 +50,26 @@ extension Worker {
   private func findCopy(_ client: Client, _ layers: Layers, isForwarded: Bool) -> Copy? {
     guard let lifetime = cacheRecord(client, layers)?.pointee.rule.lifetime else { return nil }
     let request: PageRequest = pageRequest(client, layers.pointee.cache)
+    if client.pointee.isVisit { shared.cache.probe.noteFailure(of: request.key.urlID, pool: request.pool, now: now) }
     let isUnreachable: Bool = !isForwarded && client.pointee.exchange.notes.ending.isOfConnecting
+    let isKnown: Bool = isUnreachable || request.isWarming || isInOutage(client.pointee.exchange.pool)
     let failure: CopyStore.Failure = CopyStore.Failure(
       couldRefresh: layers.pointee.cache.role == .stores, isForwarded: isForwarded,
-      isOutage: isUnreachable || request.isWarming || isInOutage(client.pointee.exchange.pool))
+      isOutage: isKnown || shared.cache.probe.showsOutage(pool: request.pool, now: now))
+    if isForwarded && !isKnown && !failure.couldRefresh { probe(request.key, client) }
     guard let copy = shared.cache.store.copy(for: request, after: failure, lifetime: lifetime, now: now) else {
       return nil
     }
+    if client.pointee.isProbe { return nil }
     shared.cache.noteServed(pool: request.pool, client: failure.isOutage ? nil : request.client, now: now)
     return copy
+  }
+
+  private func probe(_ key: CacheKey, _ client: Client) {
+    guard shared.cache.store.isInDoubt(key, now: now), let url = PageURL(key.url), shared.cache.probe.begin(now: now)
+    else { return }
+    let listener: String = String(decoding: snapshot.listeners[Int(client.pointee.listener)].name, as: UTF8.self)
+    reports.post(.pageInDoubt(url, listener: listener, port: client.pointee.localPort), from: index)
   }
 
   /// Writes the head to the scratch memory, and returns its length.

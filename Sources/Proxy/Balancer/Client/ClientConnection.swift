@@ -74,6 +74,8 @@ struct ClientConnection: SlabItem {
   var isTrusted = false
   /// The balancer itself fetches a page, and `port` is the visit's number.
   var isVisit: Bool = false
+  /// The visit of an `OutageProbe`, which changes no copy.
+  var isProbe: Bool = false
   /// Its port speaks TLS.
   var endsTLS = false
   /// It is in `Worker.waitingFlights`.

@@ -272,7 +272,7 @@ struct ServerRegistry {
     // Checks that have seen it go down and come back know more than the failures before that.
     if change.verdict == .up { servers[index]?.traffic.restart() }
     defer { servers[index]?.isOneOfMany = false }
-    let isTold = change.verdict != .up || servers[index]?.isOneOfMany != true
+    let isTold = change.verdict != .up || servers[index].map { !$0.isOneOfMany && !$0.isSilent } == true
     return ServerChange(index: index, cause: change.cause, isTold: isTold)
   }
 

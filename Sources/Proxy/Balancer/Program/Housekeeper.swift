@@ -331,6 +331,7 @@ struct Housekeeper: ~Copyable {
       case .filterRefused(let addresses, let error): askForFilter(addresses, error)
       case .proofWanted: self.report(.proofWanted)
       case .fetched(let visits, let token): self.report(.cache(.fetched(visits), token: token))
+      case .pageInDoubt(let url, let listener, let port): plane.cache.probe(url, on: listener, port: port)
       case .freedMemory: Heap.releaseFreePages()
       case .ended: endedWorkers.insert(worker)
       case .failed(let words):

@@ -271,6 +271,8 @@ enum WorkerReport: Sendable {
   case proofWanted
   /// From the thread of `CacheRequest.fetch`.
   case fetched([PageVisit], token: UInt64)
+  /// See `OutageProbe`. `port` is the local one of the request that has failed.
+  case pageInDoubt(PageURL, listener: String, port: UInt16)
   case tookOver(generation: UInt64)
   case inUse(SlotUse, token: UInt64)
   case quietened(token: UInt64)
