@@ -51,7 +51,7 @@ def test_an_outage_of_the_members_costs_no_server_without_an_agent_its_place(zon
     for server in servers:
         zone.lan.silence(server.host)
     wait_until(lambda: all(row["down"] for agent in zone.agents for row in zone.rows(agent).values()), 20, "servers that are down")
-    time.sleep(1)
+    time.sleep(4)
     for server in servers:
         zone.lan.restore(server.host)
     zone.wait_for_answers(servers)

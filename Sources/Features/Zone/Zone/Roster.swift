@@ -88,7 +88,12 @@ package struct Roster: Sendable {
     life.observe(health, isTakenOut: isTakenOut, now: now)
     servers[serial] = life
     let hasWitness: Bool = isWitness(now: now) && life.hasFailed(before: contact.last)
-    if health == .failing, !life.hasServedAlone || hasWitness { lose(serial, now: now) }
+    // A shutdown stops the agent first. A shorter outage here would leave this member a witness, and the others would believe it.
+    let hasShutDown: Bool =
+      !life.hasServedAlone(for: ZoneTiming.goneAfter) && life.hasFailed(before: now - ZoneTiming.silence)
+    if health == .failing, !life.hasServedAlone(for: ZoneTiming.silence) || hasShutDown || hasWitness {
+      lose(serial, now: now)
+    }
   }
 
   // MARK: Other members

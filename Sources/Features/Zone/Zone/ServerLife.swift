@@ -68,8 +68,8 @@ package struct ServerLife: Sendable {
     isSilent && health == .unused && !isLost || [lastHeard, lastPass].contains { $0 ?? moment > moment }
   }
 
-  /// Its application has outlived its agent by more than a shutdown takes, so the agent may not return after an outage.
-  var hasServedAlone: Bool { lastPass.map { $0 > since + ZoneTiming.goneAfter } ?? false }
+  /// Whether its application has outlived its agent by this time.
+  func hasServedAlone(for span: TimeSpan) -> Bool { lastPass.map { $0 > since + span } ?? false }
 
   private var isAbandoned: Bool { isAbsent && !isDrained && !isTakenOut }
 
