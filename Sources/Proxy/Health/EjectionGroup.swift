@@ -69,6 +69,8 @@ package struct EjectionGroup: Sendable {
 
   /// A member whose requests differ from its peers' must fail at least this share of them.
   private static let leastUnlikeShare: Double = 0.9
+  /// After an outage of all members, the slowest gets this long to recover.
+  private static let recovery: TimeSpan = .seconds(5)
   /// Each ejection in a row lasts one `eject` longer, up to this many.
   private static let longestEjectionFactor: Int64 = 10
 
@@ -78,6 +80,7 @@ package struct EjectionGroup: Sendable {
   package var isReplaceable: Bool = false
   /// By identity.
   package private(set) var findings: [UInt64: Finding] = [:]
+  private var recoversUntil: Instant = Instant(nanoseconds: 0)
   private var streaks: [UInt64: FailureStreak] = [:]
   /// The long window collects enough responses at a quiet site. In the short one, earlier good ones cannot hide a new fault.
   private var long: ErrorWindow = ErrorWindow()
@@ -123,6 +126,8 @@ package struct EjectionGroup: Sendable {
     let outliers: [Suspect] =
       short.add(judged, length: window / 4, now: now) + long.add(judged, length: window, now: now)
     suspects += outliers.filter { hasLikeRequests || $0.cause.severity >= Self.leastUnlikeShare }
+    if isInOutage(members) { recoversUntil = now + Self.recovery }
+    if now < recoversUntil { suspects.removeAll { $0.isProven && $0.cause != .connections } }
     // The worst member goes first, in case the limit spares some.
     eject(suspects.sorted { $0.cause.severity > $1.cause.severity }, among: members, window: window, now: now)
     endFindings(members, window: window, now: now)

@@ -146,6 +146,15 @@ private func stranger(plan: UInt64, servers: Int, _ random: inout SeededRandom) 
     #expect(farm.ejected.isEmpty)
   }
 
+  @Test func `spares the last server that recovers from a shared outage`() {
+    var farm = Farm(servers: 3, seed: 1)
+    for rates in [[100, 100, 100], [100, 100, 100], [0, 100, 100], [0, 0, 100], [0, 0, 0]] as [[UInt64]] {
+      farm.errorRates = rates
+      farm.run(seconds: 2) { visitors(rate: 50, servers: 3, &$0) }
+    }
+    #expect(farm.ejected.isEmpty)
+  }
+
   @Test func `turns to a backup that recovers first from a shared outage`() {
     var farm = Farm(servers: 2, seed: 1)
     (farm.backups, farm.errorRates) = ([1], [100, 100])
