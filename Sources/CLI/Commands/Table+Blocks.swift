@@ -49,14 +49,9 @@ extension Table {
 
 extension Cell {
   /// Breaks between words, and within a word only if that is longer than a line.
-  func lines(within width: Int) -> [Substring] {
-    var (rest, lines): (Substring, [Substring]) = (text[...], [])
-    while width > 0, rest.count > width {
-      let space: String.Index? = rest.prefix(width + 1).dropFirst().lastIndex(of: " ")
-      let line: Substring = space.map { rest[..<$0] } ?? rest.prefix(width)
-      lines.append(line)
-      rest = rest[line.endIndex...].drop { $0 == " " }
-    }
-    return lines + [rest]
+  func split(at width: Int) -> (line: String, rest: String) {
+    let space: String.Index? = text.prefix(width + 1).dropFirst().lastIndex(of: " ")
+    let line: Substring = space.map { text[..<$0] } ?? text.prefix(max(1, width))
+    return (String(line), String(text[line.endIndex...].drop { $0 == " " }))
   }
 }

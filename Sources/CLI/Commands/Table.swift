@@ -79,20 +79,37 @@ struct Table {
   }
 
   private func text(of block: [Column], _ style: Style) -> String {
-    ([columns.map { Cell($0.title, .quiet) }] + rows).map { row -> String in
-      let wrapped: [[Substring]] = block.map { row[$0.index].lines(within: $0.width) }
-      return (0..<(wrapped.map(\.count).max() ?? 0)).map { number -> String in
-        var line: String = ""
-        for (column, lines) in zip(block, wrapped) {
-          let part: String = String(number < lines.count ? lines[number] : "")
-          let padding: String = String(repeating: " ", count: column.width - part.count)
-          let painted: String = style.paint(part, row[column.index].tone)
-          line += (columns[column.index].alignment == .right ? padding + painted : painted + padding) + "  "
-        }
-        while line.last == " " { line.removeLast() }
-        return line + "\n"
-      }.joined()
-    }.joined()
+    var text: String = ""
+    for row in [columns.map { Cell($0.title, .quiet) }] + rows {
+      var rest: [Cell]? = row
+      while let cells = rest { rest = appendLine(cells, of: block, style, to: &text) }
+    }
+    return text
+  }
+
+  /// Returns the parts of the cells that need another line, if there are any.
+  private func appendLine(_ cells: [Cell], of block: [Column], _ style: Style, to text: inout String) -> [Cell]? {
+    var (rest, place, blanks): ([Cell]?, Int, Int) = (nil, 0, 0)
+    // This module is not optimised, and an iterator would double the time for a thousand rows.
+    while place < block.count {
+      let (column, cell): (Column, Cell) = (block[place], cells[block[place].index])
+      var (part, length): (String, Int) = (cell.text, cell.text.count)
+      if length > column.width {
+        var later: [Cell] = rest ?? cells.map { Cell("", $0.tone) }
+        (part, later[column.index].text) = cell.split(at: column.width)
+        (rest, length) = (later, part.count)
+      }
+      let (padding, isRight): (Int, Bool) = (column.width - length, columns[column.index].alignment == .right)
+      if length > 0 {
+        text += String(repeating: " ", count: blanks + (isRight ? padding : 0)) + style.paint(part, cell.tone)
+        blanks = isRight ? 0 : padding
+      } else {
+        blanks += padding
+      }
+      (place, blanks) = (place + 1, blanks + 2)
+    }
+    text += "\n"
+    return rest
   }
 }
 
