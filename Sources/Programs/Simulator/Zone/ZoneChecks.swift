@@ -15,7 +15,7 @@ final class ZoneChecks {
 
   var occupants: [IPAddress: Occupant] = [:]
   /// These may have been lost with good reason.
-  var rebooted: Set<Serial> = []
+  var mayBeLost: Set<Serial> = []
   /// The end of each member's last absence.
   var returns: [Int: Instant] = [:]
   private unowned let world: ZoneSimulation
@@ -62,7 +62,7 @@ final class ZoneChecks {
         isLost, "STRANGER: \(member.name) sends clients to the address of \(record.name)")
     case .server(let server) where server.serial == record.serial && server.hasPower && isLost:
       world.require(
-        rebooted.contains(server.serial) || world.now < back + ZoneSimulation.calm,
+        mayBeLost.contains(server.serial) || world.now < back + ZoneSimulation.calm,
         "SERVING: \(member.name) takes the serving \(record.name) for lost")
     default: break
     }

@@ -19,6 +19,7 @@ final class ZoneFleet {
   private static let drainPercent: Int = 20
   /// A member has noticed a termination within this time.
   private static let addressPause: TimeSpan = .seconds(6)
+  private static let noticeTime: TimeSpan = ZoneTiming.silence + .seconds(1)
 
   unowned let world: ZoneSimulation
   /// A run's drain delays the time at which these are gone.
@@ -28,6 +29,7 @@ final class ZoneFleet {
   /// The machines that join or leave.
   private var pendingCount: Int = 0
   private var endedAt: [Serial: Instant] = [:]
+  private var restartedAt: [Serial: Instant] = [:]
   private var isBusy: Bool = true
   private lazy var checks: ZoneChecks = ZoneChecks(world)
 
@@ -60,7 +62,10 @@ final class ZoneFleet {
     for record in leader.desk.register.servers.sorted(by: { $0.name < $1.name }) where !names.contains(record.name) {
       world.require(false, "ENDS: \(record.name) stays in the registry: \(record.drain.value?.by ?? "it has no drain")")
     }
-    world.require(isSettled(), "ENDS: a registry lacks a living server")
+    for member in world.members {
+      let differing: [NodeName] = names.symmetricDifference(member.desk.register.servers.map(\.name)).sorted()
+      world.require(differing.isEmpty, "ENDS: the registry of \(member.name) differs from the fleet by \(differing)")
+    }
   }
 
   /// The earlier rounds have left drains, and machines without an agent or a record.
@@ -92,6 +97,10 @@ final class ZoneFleet {
     let (length, isCut): (TimeSpan, Bool) = (world.span(upTo: Self.longestTrouble), world.draw(2) == 0)
     if isCut { world.network.farMembers = [member.index] } else { member.stop(losingPower: true) }
     checks.returns[member.index] = world.now + length
+    // A member that is cut off just as an agent stops cannot tell that from a termination.
+    for server in fleet where isCut && restartedAt[server.serial].map({ world.now - $0 < Self.noticeTime }) == true {
+      checks.mayBeLost.insert(server.serial)
+    }
     world.after(length) { [self] in
       world.network = ZoneNetwork()
       member.start()
@@ -135,7 +144,8 @@ final class ZoneFleet {
     server.stop(losingPower: losingPower)
     // A member that is cut off meanwhile misses its return.
     world.excuse(server, for: pause + Self.longestTrouble)
-    if losingPower { checks.rebooted.insert(server.serial) }
+    restartedAt[server.serial] = world.now
+    if losingPower { checks.mayBeLost.insert(server.serial) }
     world.after(pause) { server.start() }
   }
 
@@ -205,6 +215,11 @@ final class ZoneFleet {
 
   /// As `ServerExpiry` does it.
   private func expire() {
+    // A member that has missed a join may give that name away again. The later machine is dismissed, and the group replaces it.
+    for server in fleet
+    where leader.desk.register.records[server.serial] != nil && !leader.desk.register.counts(server.serial) {
+      terminate(server)
+    }
     let present: [ZoneMember] = world.members.filter { $0.isAwake && world.network.joins(leader, $0) }
     let agreed: [Serial] = leader.desk.expired.filter { serial in
       present.allSatisfy { $0 === leader || $0.desk.expired.contains(serial) }
