@@ -55,7 +55,7 @@ class Procedure:
             scene.move_to(self.holder)
             time.sleep(CLEAN)
         self.named = [name for name in reports.successors(self.holder) if name != node.name]
-        self.is_holder_struck = node is self.holder
+        self.struck = node
         self.gains, scene.wrong_forecasts = scene.gains(), self.seen.wrong_forecasts
         moves, began = scene.moves(), time.time()
         try:
@@ -148,8 +148,11 @@ class Procedure:
 
     def _observe_successor(self) -> None:
         takers = sorted(set(self.scene.gains() - self.gains) - {self.holder.name})
+        # A standby that is cut off takes the VIP beside the holder, so it succeeds nobody.
+        if takers == [self.struck.name] and reports.is_holder(self.holder):
+            return
         # An earlier release publishes no list, and the struck standby is not in this one.
-        is_due = self.named or (self.is_holder_struck and Trait.OLDER not in self.scene.traits)
+        is_due = self.named or (self.struck is self.holder and Trait.OLDER not in self.scene.traits)
         if takers and is_due and (first := next(iter(self.named), "nobody")) not in takers:
             self.seen.wrong_forecasts.append(f"explain named {first}, but {' and '.join(takers)} took over")
 
