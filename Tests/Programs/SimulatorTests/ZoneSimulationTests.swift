@@ -5,7 +5,9 @@ import Testing
 
 @Suite struct ZoneSimulationTests {
   @Test(arguments: ZoneFault.allCases) func aPlantedFaultIsFound(fault: ZoneFault) {
-    #expect((UInt64(1)...30).contains { ZoneSimulation.run(seed: $0, serverCount: 10, fault: fault).violation != nil })
+    // A small fleet's limit of drains rarely depends on its gone servers.
+    let count = fault == .countsGoneServers ? 20 : 10
+    #expect((UInt64(1)...30).contains { ZoneSimulation.run(seed: $0, serverCount: count, fault: fault).violation != nil })
   }
 
   @Test func aSeedReplays() {

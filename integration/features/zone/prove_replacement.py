@@ -42,7 +42,8 @@ def replace(zone: Zone, fleet: list[Server], invitation: list[str], threads: Thr
 def finish_run(member: Agent) -> CompletedProcess[str]:
     """A run stops at a server that is terminated during its turn, and keeps that server's name until it is skipped."""
     for _ in range(SIZE):
-        if (done := member.afloat("rolling", timeout=600)).returncode != 4:
+        done: CompletedProcess[str] = member.afloat("rolling", timeout=600)
+        if done.returncode != 4:
             break
         succeeded(member.afloat("rolling", "--resume", "--skip", "--detach"))
     return done

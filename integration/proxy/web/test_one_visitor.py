@@ -43,7 +43,7 @@ class Application:
     def respond(self, name, server, wire, head):
         server.heads.clear()
         method, target, _ = head.first.split()
-        failure = not target.endswith(".css") and self.broken.get(name) or (target + head.get("cookie")).partition("fail=")[2]
+        failure = (not target.endswith(".css") and self.broken.get(name)) or (target + head.get("cookie")).partition("fail=")[2]
         if failure == "close":
             raise EOFError
         body = self.pages.get(target.partition("?")[0], name)

@@ -166,6 +166,7 @@ package struct Roster: Sendable {
       let isExcused: Bool = isCoreCutOff || isOutage && life.isRecentLoss(now: now)
       life.age(by: isExcused ? .zero : min(pause, Self.lateness), now: now)
       servers[serial] = life
+      if life.isLossDue { lose(serial, now: now) }
     }
     return fallen.sorted()
   }

@@ -29,6 +29,8 @@ package struct ServerLife: Sendable {
   package private(set) var lastHeard: Instant?
   /// It has been both unreachable and down. Its address may be another machine's now, so passing checks prove nothing.
   package private(set) var isLost: Bool = false
+  /// It has been down since another member last vouched for its agent. It is lost unless that member vouches again in time.
+  package private(set) var isLossDue: Bool = false
   /// It counts for no limit any more.
   package private(set) var isGone: Bool = false
   /// Its record has a drain, and is expected to return from it.
@@ -105,14 +107,15 @@ package struct ServerLife: Sendable {
 
   /// False if it is lost already, or if its agent is known to run.
   mutating func lose(now: Instant) -> Bool {
-    guard !isLost, contact != .heard, vouchedAt.map({ now - $0 > ZoneTiming.silenceReport * 2 }) ?? true else {
-      return false
-    }
-    isLost = true
-    return true
+    guard !isLost, contact != .heard else { return false }
+    isLossDue = vouchedAt.map { now - $0 <= ZoneTiming.silenceReport * 2 } ?? false
+    isLost = !isLossDue
+    return isLost
   }
 
-  mutating func vouch(now: Instant) { (isLost, vouchedAt, absence, goneAt) = (false, now, .zero, nil) }
+  mutating func vouch(now: Instant) {
+    (isLost, isLossDue, vouchedAt, absence, goneAt) = (false, false, now, .zero, nil)
+  }
 
   /// `span` of its silence has been its own fault.
   mutating func age(by span: TimeSpan, now: Instant) {

@@ -59,7 +59,8 @@ final class ZoneChecks {
     switch occupant {
     case .stranger where passes && world.now >= back + Self.startTime:
       world.require(
-        isLost, "STRANGER: \(member.name) sends clients to the address of \(record.name)")
+        isLost || member.desk.roster[record.serial]?.isLossDue == true,
+        "STRANGER: \(member.name) sends clients to the address of \(record.name)")
     case .server(let server) where server.serial == record.serial && server.hasPower && isLost:
       world.require(
         mayBeLost.contains(server.serial) || world.now < back + ZoneSimulation.calm,

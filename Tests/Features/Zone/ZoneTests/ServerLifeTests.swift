@@ -76,6 +76,17 @@ import Zone
     #expect(lost == [1, 2, 3])
   }
 
+  @Test func `a loss only waits for the last word of another member to expire`() {
+    serving = [2, 3]
+    pass(2, hearing: [2, 3])
+    zone.desk.vouch(for: [serial(1)], now: zone.now)
+    pass(2, hearing: [2, 3])
+    #expect(lost.isEmpty)
+    serving = [1, 2, 3]
+    pass(4, hearing: [2, 3])
+    #expect(lost == [1])
+  }
+
   func restarted(with verdicts: Roster.Verdicts = Roster.Verdicts()) -> ZoneDesk {
     ZoneDesk(
       node: zone.name(8), register: zone.desk.register, verdicts: verdicts, reserved: zone.desk.reserved, now: zone.now)
