@@ -7,7 +7,8 @@ import Testing
   @Test(arguments: ZoneFault.allCases) func aPlantedFaultIsFound(fault: ZoneFault) {
     // A small fleet's limit of drains rarely depends on its gone servers.
     let count = fault == .countsGoneServers ? 20 : 10
-    #expect((UInt64(1)...30).contains { ZoneSimulation.run(seed: $0, serverCount: count, fault: fault).violation != nil })
+    #expect(
+      (UInt64(1)...30).contains { ZoneSimulation.run(seed: $0, serverCount: count, fault: fault).violation != nil })
   }
 
   @Test func aSeedReplays() {
