@@ -67,11 +67,17 @@ package struct ClusterConfiguration: Sendable {
     package var thing: UInt64
     package var lease: TimeSpan
     package var priority: UInt16
+    /// The number of voters with a higher priority.
+    package var place: Int
 
-    package init(name: String, lease: TimeSpan, node: NodeName, prefer: [NodeName]? = nil) {
+    package init(
+      name: String, lease: TimeSpan, node: NodeName, prefer: [NodeName]? = nil, among voters: [NodeName] = []
+    ) {
+      let own: UInt16 = Preference.priority(vip: name, node: node, prefer: prefer)
       thing = StableHash.hash(name)
       self.lease = lease
-      priority = Preference.priority(vip: name, node: node, prefer: prefer)
+      priority = own
+      place = voters.count { Preference.priority(vip: name, node: $0, prefer: prefer) > own }
     }
   }
 

@@ -13,6 +13,10 @@ package enum ServiceLimits {
   package static let patience = TimeSpan.milliseconds(250)
   /// How long the node that the last leader has named is the only one that asks.
   package static let reservation = TimeSpan.seconds(1)
+  /// A voter grants the first request. So each node lets the more preferred ones ask first, by this much for each of them.
+  package static let headStart: TimeSpan = .milliseconds(10)
+  /// Nodes beyond this place ask together.
+  static let lastPlace: Int = 8
 }
 
 /// The agent's wishes about a service.
@@ -46,6 +50,12 @@ struct ServiceSlot: Sendable {
   var isLed = false
   /// Until then another node was named.
   var reservedUntil = Instant(nanoseconds: .min)
+  /// See `ServiceLimits.headStart`.
+  var delay: TimeSpan = .zero
+  /// Set while the lease is free, and this node has yet to ask.
+  var asksAt: Instant?
+  /// This node had the last lease that it knows of. After an outage of the network it then lets no other node ask first.
+  var hasLed: Bool = false
 
   /// The agent has opened it in the last lease, which may have ended.
   var isOpen: Bool { openIn != 0 && openIn == lease }
@@ -93,6 +103,7 @@ extension NodeCore {
 
   private mutating func letGo(service slot: Int, successor: UInt64 = 0, now: Instant) {
     let index = Self.leaseIndex(ofService: slot)
+    services[slot].hasLed = false
     guard voting.isVoter, voting.leases.isWanted(index) else { return }
     voting.leases.letGo(index, successor: successor, now: now)
     sendWanted = true
@@ -141,7 +152,9 @@ extension NodeCore {
     let index = Self.leaseIndex(ofService: slot)
     let thing = services[slot].thing
     let rank = Self.leaseRank(priority: services[slot].priority, name: members[selfIndex].nameHash)
+    let asksAt: Instant = services[slot].asksAt.take() ?? now + services[slot].delay
     if isLed {
+      services[slot].hasLed = true
       // Its length may have changed.
       _ = voting.leases.want(index, thing: thing, length: services[slot].length, rank: rank)
       servicesDeadline = min(servicesDeadline, voting.local(voting.leases.end(index)))
@@ -156,6 +169,10 @@ extension NodeCore {
       servicesDeadline = min(servicesDeadline, due)
       return
     }
+    guard now >= asksAt || services[slot].hasLed || voting.leases.isWanted(index) else {
+      (services[slot].asksAt, servicesDeadline) = (asksAt, min(servicesDeadline, asksAt))
+      return
+    }
     if voting.leases.want(index, thing: thing, length: services[slot].length, rank: rank) { sendWanted = true }
   }
 
@@ -164,6 +181,7 @@ extension NodeCore {
     guard successor != 0, let slot = services.firstIndex(where: { $0.thing == thing }) else { return }
     let isOther = successor != members[selfIndex].nameHash
     services[slot].reservedUntil = isOther ? now + ServiceLimits.reservation : Instant(nanoseconds: .min)
+    if !isOther { services[slot].asksAt = now }
   }
 
   // MARK: Configuration
@@ -189,6 +207,7 @@ extension NodeCore {
       services[slot].thing = service.thing
       services[slot].length = service.lease
       services[slot].priority = service.priority
+      services[slot].delay = ServiceLimits.headStart * Int64(min(service.place, ServiceLimits.lastPlace))
     }
   }
 }

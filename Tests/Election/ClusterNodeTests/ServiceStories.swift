@@ -91,6 +91,22 @@ struct ServiceStories {
     #expect(gained.at - began <= ServiceLimits.patience + lease * 2 + .milliseconds(50))
   }
 
+  @Test("goes to the preferred node, whichever notices first", arguments: [[0, 1, 2], [0, 2, 1]], [false, true])
+  func preference(order: [Int], isLetGo: Bool) {
+    var bench = led()
+    let names = bench.configurations.map(\.node)
+    for node in 0..<3 {
+      var changed = bench.configurations[node]
+      changed.services = [
+        .init(name: "service db", lease: lease, node: changed.node, prefer: order.map { names[$0] }, among: names)
+      ]
+      bench.reload(node, changed)
+    }
+    if isLetGo { bench.command(0, .service(ServiceOrder(thing: thing, stands: false))) } else { bench.nodes[0] = nil }
+    bench.run(.seconds(1))
+    #expect(leases(bench).filter { $0.number != 0 }.map(\.node) == [order[1]])
+  }
+
   @Test("goes to the node that is named, without waiting")
   func handover() throws {
     for successor in 1...2 {
