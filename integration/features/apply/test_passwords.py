@@ -86,11 +86,19 @@ def test_a_password_file_outside_the_directory_is_loaded_unless_it_is_empty(memb
 def test_a_broken_auth_server_fails_a_trial_and_shows_on_a_standby(members):
     cluster = members(count=2)
     one = cluster.lan.backends[0]
-    text = cluster.text.replace("pool: app}", "routes: [{auth: {forward: {pool: gate, path: /}}, pool: app}]}")
+    text = cluster.text.replace("pool: app}", "forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for}, "
+                                              "routes: [{auth: {forward: {pool: gate, path: /}}, pool: app}]}")
     broken = request_loop(lambda _, wire, *__: wire.send("HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"))
     with closing(Server(one, broken, 8082)):
         text += f"  gate: {{servers: {{g: {one.address}:8082}}}}\n"
         with Traffic(cluster.lan.client, cluster.cluster.vip, rate=50):
             assert "has failed to serve" in cluster.apply(text, "--watch", "6s").stderr
             succeeded(cluster.apply(text, "--watch", "0"))
-            wait_until(lambda: "server_failing" in cluster.codes("n1") & cluster.codes("n2"), 20, "the condition")
+
+        # One client alone could have provoked the errors.
+        def is_shown_after_visits():
+            cluster.lan.client.run("curl", *(word for last in range(1, 17) for word in (
+                "--next", "-sm5", "--noproxy", "*", f"-HX-Forwarded-For: 198.51.100.{last}", f"http://{cluster.cluster.vip}/")))
+            return "server_failing" in cluster.codes("n1") & cluster.codes("n2")
+
+        wait_until(is_shown_after_visits, 20, "the condition", every=0.3)
