@@ -14,6 +14,7 @@ let swift: [SwiftSetting] = [
 enum Optimized {
   case inRelease
   /// For the inner loops of simulations and property tests, which would run many times longer in a debug build.
+  /// A release build treats them as `byFunction`.
   case always
   /// For code that runs once for a typed command, or mostly waits, and never loops over many bytes. It then compiles in a quarter
   /// of the time. Looking up a type by its name would search all protocol conformances, so the compiler is told to avoid that.
@@ -26,7 +27,7 @@ enum Optimized {
   var settings: [SwiftSetting] {
     switch self {
     case .inRelease: []
-    case .always: [.unsafeFlags(["-O"], .when(configuration: .debug))]
+    case .always: [.unsafeFlags(["-O"], .when(configuration: .debug))] + Optimized.byFunction.settings
     case .forSize: [.unsafeFlags(["-Osize", "-Xfrontend", "-function-sections"], .when(configuration: .release))]
     case .byFunction: [.unsafeFlags(["-Xfrontend", "-function-sections"], .when(configuration: .release))]
     case .never:
@@ -83,7 +84,7 @@ let targets: [[Target]] = [
       module("Gate", ["CGate", "Kernel", "Primitives"], plugins: ["CompileGate"]),
       module("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
       module("Neighbours", ["Kernel", "Primitives", "Wire"]),
-      module("TLS", ["COpenSSL", "Primitives", "Control"]),
+      module("TLS", ["COpenSSL", "Primitives", "Control"], optimized: .byFunction),
       module("WebAPI", ["CCurl", "CExpat", "Control", "Kernel", "Primitives"], optimized: .never),
       tests("PrimitivesTests", ["Primitives"]),
       tests("PatternsTests", ["Patterns"]),
@@ -138,22 +139,22 @@ let targets: [[Target]] = [
   layer(
     "Proxy",
     [
-      module("DNS", ["Primitives"]),
-      module("Health", ["Primitives"]),
+      module("DNS", ["Primitives"], optimized: .byFunction),
+      module("Health", ["Primitives"], optimized: .byFunction),
       module("Balancing", ["Primitives", "Health"], optimized: .always),
       module("HTTP1", ["Primitives"], optimized: .always),
       module("ProxyProtocol", ["Primitives"]),
-      module("Routing", ["Primitives", "HTTP1", "Patterns", "Templates"]),
+      module("Routing", ["Primitives", "HTTP1", "Patterns", "Templates"], optimized: .byFunction),
       module("Compression", ["CCodecs", "HTTP1"]),
-      module("Cache", ["HTTP1", "Primitives", "Routing"]),
+      module("Cache", ["HTTP1", "Primitives", "Routing"], optimized: .byFunction),
       module("Passwords", ["CPasswords", "Kernel", "Primitives"]),
-      module("HTTP2", ["CNGHTTP2", "HTTP1"]),
+      module("HTTP2", ["CNGHTTP2", "HTTP1"], optimized: .byFunction),
       module(
         "Balancer",
         [
           "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
           "TLS", "HTTP2", "DNS", "Templates", "Compression", "Passwords", "Cache",
-        ]),
+        ], optimized: .byFunction),
       tests("CacheTests", ["Cache", "HTTP1", "Primitives", "Routing"]),
       tests("DNSTests", ["DNS", "Primitives"]),
       tests("HealthTests", ["Health", "Primitives"]),
@@ -382,6 +383,13 @@ let targets: [[Target]] = [
       tests("AdoptionFeatureTests", ["APIModel", "AdoptionFeature", "Control", "Primitives"]),
     ]),
   layer(
+    "Features/HAProxy",
+    [
+      module("RuntimeAPI"),
+      module("HAProxyFeature", ["APIModel", "AgentKit", "Control", "Kernel", "Primitives", "RuntimeAPI", "Settings"]),
+      tests("RuntimeAPITests", ["RuntimeAPI"]),
+    ]),
+  layer(
     "Features/Apply",
     [
       module("Apply", ["Primitives"]),
@@ -449,6 +457,7 @@ let targets: [[Target]] = [
           "BGPFeature",
           "DirectFeature",
           "PathsFeature",
+          "HAProxyFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ]),
       program("afloat-elector", ["Elector"]),

@@ -19,6 +19,8 @@ services:
     vip: db
     ports: [5432]                    # clients can reach these ports only on the leader
     prefer: [n1, n2]
+    # health_port: 8008              # Patroni's /primary and /replica, for a balancer outside the cluster
+    # open_replicas: yes             # its readers may connect to the replicas
     postgresql:
       cluster: 15/main               # as pg_lsclusters lists it
       synchronous: 1                 # replicas that have each write before it is acknowledged

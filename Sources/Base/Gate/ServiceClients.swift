@@ -24,6 +24,11 @@ package struct ServiceClients: Sendable {
     (self.slot, self.vipSlot) = (slot, vipSlot)
   }
 
+  /// Opens the ports without the lease, for the readers of a replica. The VIP stays shut.
+  package func admit(behind deadlines: GateDeadlines, for time: TimeSpan) {
+    if let slot { deadlines.serve(slot, until: Clock.boot + time) }
+  }
+
   /// On a node that no longer serves. Does nothing while the gate is open.
   package func reset(behind deadlines: GateDeadlines) throws(SystemError) {
     guard let slot, !ports.isEmpty else { return }

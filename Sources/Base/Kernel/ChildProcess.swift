@@ -9,7 +9,7 @@ package struct ChildProcess: ~Copyable, Sendable {
   /// Becomes readable when the child has ended.
   package let pidfd: FileDescriptor
 
-  /// Starts `path`. `descriptors` become 3, 4, … of the child; 0, 1 and 2 are ours; everything else must be close-on-exec.
+  /// Starts `path`. `descriptors` become 3, 4, … of the child; 0, 1 and 2 are ours; it gets no other descriptor.
   /// The child starts with default signal handlers and an empty signal mask.
   package static func start(
     _ path: String, arguments: [String], descriptors: [Int32]
@@ -26,6 +26,9 @@ package struct ChildProcess: ~Copyable, Sendable {
     for (offset, raw) in moved.enumerated() {
       posix_spawn_file_actions_adddup2(&actions, raw, Int32(3 + offset))
     }
+    // SwiftNIO's connections are not close-on-exec.
+    let code: Int32 = afloat_spawn_closes_from(&actions, Int32(3 + moved.count))
+    guard code == 0 else { throw SystemError("start \(path)", code: code) }
     return try spawn(path, arguments: arguments, &actions, ownGroup: false, environment: nil)
   }
 
@@ -58,6 +61,10 @@ package struct ChildProcess: ~Copyable, Sendable {
     let code = variables.withUnsafeMutableBufferPointer { own in
       posix_spawn(
         &pid, path, &actions, &attributes, &argv, environment == nil ? afloat_environment() : own.baseAddress)
+    }
+    // As in a shell, a file without `#!` is a shell script.
+    if code == ENOEXEC, ownGroup, path != "/bin/sh" {
+      return try spawn("/bin/sh", arguments: [path] + arguments, &actions, ownGroup: true, environment: environment)
     }
     guard code == 0 else { throw SystemError("start \(path)", code: code) }
     return try watched(pid, ownGroup: ownGroup)

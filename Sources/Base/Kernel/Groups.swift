@@ -1,6 +1,8 @@
 // Groups and users of this machine by name, and the group of a file.
 
+internal import CLinux
 internal import Glibc
+package import Primitives
 
 extension Files {
   /// Why a group cannot be had, in words; nil if it is there.
@@ -27,6 +29,33 @@ extension Files {
 }
 
 package enum Users {
+  /// Of a name or a number.
+  static func identifier(ofUser name: String) -> UInt32? {
+    UInt32(name)
+      ?? withUnsafeTemporaryAllocation(of: CChar.self, capacity: 16_384) { room -> UInt32? in
+        var entry: passwd = passwd()
+        var found: UnsafeMutablePointer<passwd>?
+        return getpwnam_r(name, &entry, room.baseAddress!, room.count, &found) == 0 && found != nil ? entry.pw_uid : nil
+      }
+  }
+
+  static func identifier(ofGroup name: String) -> UInt32? {
+    UInt32(name)
+      ?? withUnsafeTemporaryAllocation(of: CChar.self, capacity: 65_536) { room -> UInt32? in
+        var entry: group = group()
+        var found: UnsafeMutablePointer<group>?
+        return getgrnam_r(name, &entry, room.baseAddress!, room.count, &found) == 0 && found != nil ? entry.gr_gid : nil
+      }
+  }
+
+  /// Whether the client of a connection to 127.0.0.1 is a process of this user, or of our own.
+  package static func isClient(_ client: Endpoint, ofPort port: UInt16, runBy user: String) -> Bool {
+    guard let address: UInt32 = client.address.v4Value,
+      let owner: UInt32 = UInt32(exactly: afloat_loopback_client_user(address, client.port, port))
+    else { return false }
+    return owner == geteuid() || owner == identifier(ofUser: user)
+  }
+
   /// `alice`, or `user 1000` where this machine has no name for it.
   package static func name(_ identifier: UInt32) -> String {
     // getpwuid(3) has one entry for all threads: somebody else's name might be in it.

@@ -112,3 +112,26 @@ int afloat_reset_connections(const struct afloat_connection_end *ends, int count
   close(netlink);
   return result > 0 || !fault ? result : fault;
 }
+
+int64_t afloat_loopback_client_user(uint32_t address, uint16_t port, uint16_t server_port) {
+  int netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
+  if (netlink < 0) return -errno;
+  struct request request = make_request(SOCK_DIAG_BY_FAMILY, 0, AF_INET);
+  request.body.id = (struct inet_diag_sockid){.idiag_sport = htons(port),
+                                              .idiag_dport = htons(server_port),
+                                              .idiag_src = {htonl(address)},
+                                              .idiag_dst = {htonl(INADDR_LOOPBACK)},
+                                              .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}};
+  struct {
+    struct nlmsghdr head;
+    struct inet_diag_msg socket;
+    char rest[512];
+  } response = {};
+  // The kernel responds within the call to send. A closed socket would seem to be root's, so only an open one counts.
+  int64_t result = -ENOENT;
+  if (send(netlink, &request, sizeof request, 0) < 0 || recv(netlink, &response, sizeof response, 0) < 0) result = -errno;
+  if (response.head.nlmsg_type == SOCK_DIAG_BY_FAMILY && response.socket.idiag_state == TCP_ESTABLISHED)
+    result = response.socket.idiag_uid;
+  close(netlink);
+  return result;
+}

@@ -232,7 +232,7 @@ int afloat_netlink_next_hop(struct afloat_netlink *connection, const uint8_t *ad
 }
 
 static int change_address(struct afloat_netlink *connection, int type, int flags, const struct afloat_address *address,
-                          uint32_t lifetime) {
+                          uint32_t lifetime, const char *label) {
   struct nl_msg *message = nlmsg_alloc_simple(type, flags);
   if (!message) return -ENOMEM;
   int is_v6 = address->family == 6, length = is_v6 ? 16 : 4;
@@ -246,6 +246,7 @@ static int change_address(struct afloat_netlink *connection, int type, int flags
   if (code >= 0) code = nla_put(message, IFA_LOCAL, length, address->address);
   if (code >= 0) code = nla_put(message, IFA_ADDRESS, length, address->address);
   if (code >= 0 && address_flags) code = nla_put_u32(message, IFA_FLAGS, address_flags);
+  if (code >= 0 && *label) code = nla_put_string(message, IFA_LABEL, label);
   if (code >= 0 && type == RTM_NEWADDR && address->protocol)
     code = nla_put_u8(message, attribute_proto, address->protocol);
   if (code >= 0 && type == RTM_NEWADDR && (lifetime || is_v6)) {
@@ -255,13 +256,14 @@ static int change_address(struct afloat_netlink *connection, int type, int flags
   return afloat_netlink_request(connection, message, code);
 }
 
-int afloat_netlink_add_address(struct afloat_netlink *connection, const struct afloat_address *address, uint32_t lifetime) {
-  int code = change_address(connection, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, address, lifetime);
+int afloat_netlink_add_address(struct afloat_netlink *connection, const struct afloat_address *address, uint32_t lifetime,
+                               const char *label) {
+  int code = change_address(connection, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, address, lifetime, label);
   return code == -EEXIST ? 0 : code;
 }
 
 int afloat_netlink_remove_address(struct afloat_netlink *connection, const struct afloat_address *address) {
-  return change_address(connection, RTM_DELADDR, 0, address, 0);
+  return change_address(connection, RTM_DELADDR, 0, address, 0, "");
 }
 
 int afloat_netlink_set_up(struct afloat_netlink *connection, uint32_t interface) {

@@ -4,6 +4,8 @@ internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
+internal import Primitives
+internal import Settings
 
 struct ServerCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
@@ -11,11 +13,13 @@ struct ServerCommand: ParsableCommand {
     abstract: "Drain a server, put it into maintenance, make it ready, or set its weight, on every node.",
     discussion: """
       drain  no new clients; open connections finish, and clients with a sticky cookie move after the pool's `sticky_grace`
-      maint  no traffic at all, immediately
+      maint  no new requests or connections, also for sticky clients
       ready  back into service
       weight N  its share of new clients, 0 to 1000; `weight default` restores the configured weight
 
-      The override survives reloads and restarts. Example: afloat server app/s1 drain
+      The override survives reloads and restarts. Example: afloat server app/s1 drain --wait
+
+      With --wait, the exit status is 4 if the time passes. The override then stays.
       """)
 
   @Argument(help: ArgumentHelp("The server.", valueName: "pool/server"))
@@ -28,6 +32,13 @@ struct ServerCommand: ParsableCommand {
     help: ArgumentHelp(
       "The value for `weight`: 0 to 1000, or `default` for the configured weight.", valueName: "weight"))
   var weight: String?
+
+  @Flag(
+    help: "After drain or maint, wait until no node uses the server. After ready, wait until this node finds it up.")
+  var wait: Bool = false
+
+  @Option(help: ArgumentHelp("How long --wait waits at most. (default: 10m)", valueName: "duration"))
+  var timeout: String?
 
   @OptionGroup var force: ForceOption
   @OptionGroup var connection: ConnectionOptions
@@ -53,21 +64,35 @@ struct ServerCommand: ParsableCommand {
     return APIServerRequest(pool: pool, server: name, state: order, by: Operator.name)
   }
 
-  func validate() throws { _ = try request() }
+  /// Nil without --wait.
+  private func waitingTime() throws -> TimeSpan? {
+    if wait, state == "weight" { throw ValidationError("--wait needs drain, maint or ready") }
+    guard let timeout else { return wait ? .seconds(600) : nil }
+    guard wait, let span: TimeSpan = Quantities.duration(timeout), span <= .seconds(24 * 3600) else {
+      throw ValidationError("--timeout needs --wait, and a duration of up to 24h, such as 90s")
+    }
+    return span
+  }
+
+  func validate() throws { _ = (try request(), try waitingTime()) }
 
   func run() throws {
     let client = connection.client()
     var request: APIServerRequest = try request()
     request.force = force.field
     let response = try client.ask(Endpoints.server, request)
-    if connection.json { return Terminal.write(connection.line(response.bytes)) }
-    let answer: APIServerAnswer = try response.value()
+    if connection.json { Terminal.write(connection.line(response.bytes)) } else { show(try response.value()) }
+    guard let span: TimeSpan = try waitingTime() else { return }
+    try ServerWait(request: request, client: client).run(within: span, isQuiet: connection.json)
+  }
+
+  private func show(_ answer: APIServerAnswer) {
     let words =
       switch answer.state {
       case nil: (answer.weight ?? -1) < 0 ? "has its configured weight again" : "has weight \(answer.weight ?? 0)"
       case .ready: "is ready again"
       case .drain: "gets no new clients; its open connections finish"
-      case .maint: "is in maintenance: it gets no traffic"
+      case .maint: "is in maintenance: it gets no new requests or connections"
       }
     Terminal.write(Words.printable("\(answer.pool)/\(answer.server) \(words)") + "\n")
     if let warning = answer.warning { Terminal.write(Words.printable("warning: \(warning)") + "\n") }

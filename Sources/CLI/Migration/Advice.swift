@@ -111,10 +111,12 @@ struct Advice {
       .needless, "description id node localpeer zero-warning strict-limits profiling.* cluster-secret",
       "This line is ignored, because it does not affect traffic."),
     Advice(
-      .needless, "stats+socket stats+timeout stats+maxconn stats+bind-process",
-      "Afloat's own admin socket replaces HAProxy's stats socket. "
-        + "Use `afloat pools` to view servers and `afloat server` to change them."),
-    Advice(.missing, "stats option+contstats option+socket-stats", statistics),
+      .needless, "stats+timeout stats+maxconn stats+bind-process",
+      "This line is ignored: a socket takes 64 clients, and waits 10 s for a command unless a client sends `set timeout cli`."
+    ),
+    Advice(.needless, "stats", "This line is ignored, because no proxy in mode http uses it."),
+    Advice(.needless, "option+contstats", "This line is not needed: Afloat's statistics are always current."),
+    Advice(.missing, "option+socket-stats", "The statistics have one row for each frontend, and none for its binds."),
     Advice(
       .needless, "ssl-default-bind-cipher* ssl-default-server-cipher*",
       "This line is ignored, because no imported TLS connection uses it."),
@@ -154,7 +156,7 @@ struct Advice {
     Advice(
       .missing,
       "log log-tag ring",
-      "This setting is ignored: Afloat's access log has one destination (`log.access.to`) and a fixed syslog header. "
+      "This setting is ignored, because no imported listener sends its requests there. "
         + "The agent writes its own messages to the journal."
     ),
     Advice(
@@ -190,8 +192,9 @@ struct Advice {
     Advice(
       .needless, "userlist", "These users are left out, because no imported route asks for their passwords."),
     Advice(
-      .missing, "mailers email-alert",
+      .incomplete, "email-alert",
       "This mail setting is not imported. To get alerts by mail, add `alerts: [{mail: ADDRESS}]`."),
+    Advice(.needless, "mailers", "This section is left out. The lines of `email-alert` have their own notes."),
     Advice(
       .incomplete, "transparent option+transparent",
       "Connections no longer go to the address that the client asked for. List each destination as a server of a pool."),
@@ -377,9 +380,9 @@ struct Advice {
     Advice(
       .needless, "vrrp_script vrrp_track_process virtual_server_group",
       "This block is ignored, because no imported VIP or listener uses it."),
-    Advice(.missing, "enable_snmp* enable_traps enable_dbus snmp_*", statistics),
+    Advice(.incomplete, "enable_snmp* enable_traps enable_dbus snmp_*", statistics),
     Advice(
-      .missing, "notify* vrrp_notify_* quorum* hysteresis",
+      .incomplete, "notify* vrrp_notify_* quorum* hysteresis",
       "This setting is not imported. Use a VIP's `on_change` to run a script when it moves, "
         + "its `requires` to make it depend on a pool, or `alerts` to get notified."),
     Advice(

@@ -27,6 +27,9 @@ final class Directive {
   func words(from index: Int) -> [String] { Array(words.dropFirst(index)) }
   var origin: String { "\(file.fileName):\(line): \(shown)" }
 
+  /// The words of the line and of its block.
+  var content: [String] { words + children.flatMap(\.content) }
+
   /// Whether the line looks like a part of an access rule.
   var mayGuard: Bool {
     words.contains { $0.isOne(of: "acl deny reject block tarpit silent-drop auth if unless http-request") }

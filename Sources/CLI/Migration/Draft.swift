@@ -13,6 +13,8 @@ final class Draft {
   var others = Mapping()
   /// A command with all words of one set reaches HAProxy's statistics: a socket, a port, or a port and a path.
   var statistics: [Set<String>] = []
+  /// The pool that leads to the statistics page. It has no say in `defaults`.
+  var statisticsPool: String?
   private(set) var scripts: [Translation.Script] = []
   private var scriptNames = Mapping()
   private(set) var passwordFiles: [Translation.File] = []
@@ -62,11 +64,9 @@ final class Draft {
     return true
   }
 
-  func isBound(_ port: Int) -> Bool { bound.values.joined().contains { $0.contains(port) } }
-
   /// Returns the name of an htpasswd file with these users.
   func passwordFile(_ users: UserSet) -> String {
-    let text = "# Written by afloat import from the userlist \(users.list.printable).\n" + users.entries.joined()
+    let text = "# Written by afloat import from \(users.origin.printable).\n" + users.entries.joined()
     if let known = passwordFiles.first(where: { $0.text == text }) { return known.path }
     let name = passwordNames.add(([users.list] + users.groups).joined(separator: "-"), "") + ".htpasswd"
     passwordFiles.append(.init(path: name, text: text))
@@ -93,11 +93,13 @@ final class Draft {
 
   func text(sources: [String], notes: [Note]) -> String {
     var (listeners, pools) = (listeners, pools)
+    if let statisticsPool { pools[statisticsPool] = nil }
     let defaults = YAML.of([
       "listeners": Self.hoist(["timeouts", "limits", "forwarded", "error_pages"], from: &listeners),
       "pools": Self.hoist(
         ["balance", "timeouts", "retry", "when_unreachable", "queue", "passive", "reuse"], from: &pools),
     ])
+    if let statisticsPool { pools[statisticsPool] = self.pools[statisticsPool] }
     var file = Mapping([
       "cluster": cluster.value, "vips": vips.value, "defaults": defaults, "listeners": listeners.value,
       "pools": pools.value,

@@ -28,6 +28,10 @@ extension String {
   var suggestsSecret: Bool {
     "auth cook token key secret pass session login".fields.contains { lowercased().contains($0) }
   }
+  /// By the sandbox of afloat.service.
+  var isReadOnlyForAgent: Bool {
+    ["/etc/", "/usr/", "/boot/", "/home/", "/root/"].contains(where: hasPrefix) && !hasPrefix("/etc/afloat/")
+  }
   var isPlainASCII: Bool { utf8.allSatisfy { (32...126).contains($0) } }
 
   /// Safe for a terminal and for a comment of YAML, which also ends at Unicode's line breaks.

@@ -88,7 +88,9 @@ struct ElectorPlan: Sendable {
             ? configuration.pauseTolerance ?? .zero : .zero)
       },
       services: (configuration.services ?? []).map {
-        .init(name: $0.slotName, lease: $0.lease, node: configuration.node, prefer: $0.prefer)
+        .init(
+          name: $0.slotName, lease: $0.lease, node: configuration.node, prefer: $0.prefer,
+          among: configuration.members.filter { $0.role == .voter }.map(\.name))
       }, digest: configuration.digest, softwareVersion: Software.version)
   }
 

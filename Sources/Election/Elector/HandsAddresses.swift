@@ -63,8 +63,14 @@ extension Hands {
     if address.prefix.address.family == .v4, !keepsSecondaries.contains(address.interface) {
       keepSecondaries(on: address.interface)
     }
-    try netlink.add(address, lifetime: AddressLifetimes.span)
+    try addWithLabel(address)
     lifetimes.begin(address, now: Clock.monotonic)
+  }
+
+  /// The kernel keeps the label of an address that it has already.
+  func addWithLabel(_ address: InterfaceAddress) throws(SystemError) {
+    let owner: VIPConfiguration? = plan.configuration.vips.first { $0.label(of: address.prefix.address) != nil }
+    try netlink.add(address, lifetime: AddressLifetimes.span, label: owner?.label(of: address.prefix.address))
   }
 
   /// Begins the lifetimes of what is held and due anew.

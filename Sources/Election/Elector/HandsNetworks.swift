@@ -87,7 +87,7 @@ extension Hands {
 
   private func addAgain(_ addresses: [InterfaceAddress]) {
     for address in addresses {
-      do throws(SystemError) { try netlink.add(address, lifetime: AddressLifetimes.span) } catch {
+      do throws(SystemError) { try addWithLabel(address) } catch {
         reporter.warn("\(error)")
       }
     }

@@ -285,10 +285,23 @@ package struct APIPool: Codable, Equatable, Sendable {
   package var servers: [APIServer]
   /// The label by which the pool takes servers of the zone; absent from other pools.
   package var label: String?
+  /// Absent unless the pool sets `expect_up`.
+  package var expectUp: Int?
 
   package init(name: String, servers: [APIServer]) {
     self.name = name
     self.servers = servers
+  }
+
+  enum CodingKeys: String, CodingKey {
+    case name, servers, label
+    case expectUp = "expect_up"
+  }
+
+  /// The servers that are down, unless the pool's check is meant to fail on that many. A drained server counts as expected.
+  package var failedServers: [APIServer] {
+    let down: [APIServer] = servers.filter { $0.state == .down }
+    return servers.count - down.count >= expectUp ?? .max ? [] : down
   }
 }
 

@@ -66,6 +66,8 @@ extension Condition {
     case processStarting = "process_starting"
     // The host
     case hostProblem = "host_problem"
+    case hookFailed = "hook_failed"
+    case portNotOpen = "port_not_open"
     // Certificates
     case certificateUnusable = "certificate_unusable"
     case certificatesDiffer = "certificates_differ"

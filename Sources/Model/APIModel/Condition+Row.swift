@@ -83,7 +83,7 @@ extension Condition.Code {
       .poolOnCopies, .serverOutlier, .sideOutlier, .poolErrors, .processDown, .processStarting, .hostProblem,
       .certificatesDiffer, .heartbeatPathLost, .linkBroken, .channelBroken, .passwordsOutdated, .addressListOutdated,
       .accessRuleVoid, .startWouldFail, .versionNotInstalled, .versionConflict, .nodeCannotServe, .coreUnreachable,
-      .nameWaiting, .siteDiffers, .rollingStopped, .vipAddressesDiffer:
+      .nameWaiting, .siteDiffers, .rollingStopped, .vipAddressesDiffer, .hookFailed, .portNotOpen:
       Row(.degraded)
     case .bgpSlow, .bgpUnverified, .steeringThrottled, .directPinsFull, .multicastBlocked, .probeFailing,
       .faultRemembered,

@@ -166,6 +166,8 @@ package enum BalancerCommand: Codable, Sendable {
   case sendAway(addresses: [IPAddress])
   /// HTTP connections to these addresses close after each response, and new ones are accepted. Each repetition closes idle ones.
   case endKeepAlive(addresses: [IPAddress])
+  /// Resets the TCP and upgraded connections of one server.
+  case resetTunnels(pool: String, server: String)
   /// The addresses have left, or come back: SYNs to them are accepted again.
   case resume(addresses: [IPAddress])
   /// The access log goes to the descriptor that comes with it, from the next line on.

@@ -56,6 +56,10 @@ package struct VIPConfiguration: Codable, Hashable, Sendable {
   package var announce: TimeSpan
   /// The agent's hook: a program that is run when the VIP comes or goes.
   package var onChange: String?
+  /// Nil: the defaults.
+  package var hook: HookOptions?
+  /// For each of `addresses`, its label or an empty text. Nil without labels.
+  package var labels: [String]?
   /// Set if a cloud moves the VIP.
   package var reach: VIPReach?
   /// Set by `reach: bgp`.

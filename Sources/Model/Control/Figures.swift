@@ -242,12 +242,24 @@ package struct AccessLogConfiguration: Codable, Equatable, Sendable {
     /// Opened by the agent.
     case file(String)
   }
+  /// A header that the lines of one listener show, cut at `length` bytes.
+  package struct Capture: Codable, Equatable, Sendable {
+    package var listener: String
+    package var length: Int
+
+    package init(listener: String, length: Int) { (self.listener, self.length) = (listener, length) }
+  }
   package var target: Target
   package var format: Format
   /// The text for the format `template`.
   package var template: String?
   /// True: ordinary requests are not logged.
   package var onlyErrors: Bool?
+  /// Of the syslog header. Nil: `afloat-balancer`, and the number of local0.
+  package var tag: String?
+  package var facility: Int?
+  /// For the format `hap`. `template` then has the placeholder of each one, in this order.
+  package var capture: [Capture]?
 
   package init(target: Target, format: Format = .combined) {
     self.target = target

@@ -245,6 +245,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var interceptErrors: [ClosedRange<Int>]?
   /// Pools of one group give a client the server of the same name.
   package var affinityGroup: String?
+  /// While this many servers are up, the others are down by design.
+  package var expectUp: Int?
   /// The name servers for this pool's host names; nil: the system's resolver.
   package var resolvers: [Endpoint]?
   /// Nil: connections to servers are reused where that is safe.

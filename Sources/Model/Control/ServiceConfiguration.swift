@@ -2,8 +2,8 @@
 
 package import Primitives
 
-package struct ServiceConfiguration: Codable, Hashable, Sendable {
-  package enum Kind: String, Codable, Sendable {
+package struct ServiceConfiguration: Hashable, Sendable {
+  package enum Kind: String, Sendable {
     case postgresql
     /// Units of systemd that run on one node only.
     case unit
@@ -12,7 +12,7 @@ package struct ServiceConfiguration: Codable, Hashable, Sendable {
   }
 
   /// `run:`, absolute paths.
-  package struct Programs: Codable, Hashable, Sendable {
+  package struct Programs: Hashable, Sendable {
     package var check: String
     package var promote: String
     package var demote: String
@@ -63,6 +63,10 @@ package struct ServiceConfiguration: Codable, Hashable, Sendable {
   /// How many copies besides the leader's have each write before it is acknowledged; nil: half of the databases.
   package var synchronous: Int?
   package var postgresql = DatabaseOptions()
+  /// Every member responds to Patroni's health checks at this port.
+  package var healthPort: UInt16?
+  /// A replica's ports are open to clients too.
+  package var openReplicas: Bool = false
   /// Between two looks at the service.
   package var every: TimeSpan
   /// Of a hook, but for `demote` and `rebuild`.

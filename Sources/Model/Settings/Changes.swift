@@ -63,6 +63,7 @@ extension Configuration {
     lines += Changes.fields("balancer", balancer, next.balancer)
     lines += Changes.fields("log", log, next.log)
     lines += Changes.fields("api", api, next.api)
+    lines += Changes.fields("haproxy", haproxy, next.haproxy)
     return lines
   }
 }

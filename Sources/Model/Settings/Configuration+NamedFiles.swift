@@ -25,9 +25,11 @@ extension Configuration {
       case .scalar(let text, _) where text.hasPrefix("file:"): secrets.insert(resolved(String(text.dropFirst(5))))
       case .scalar(let text, _): if text.hasPrefix("/") { paths.insert(text) }
       case .sequence(let items): items.forEach(walk)
-      // A required file is a flag of one node, and `to` names a log.
+      // A required file is a flag of one node, `to` names a log, and `listen` a socket.
       case .mapping(let pairs):
-        for pair in pairs where !["file", "to"].contains(pair.key) || !pair.value.pairs.isEmpty { walk(pair.value) }
+        for pair in pairs where !["file", "to", "listen"].contains(pair.key) || !pair.value.pairs.isEmpty {
+          walk(pair.value)
+        }
       case .empty: break
       }
     }

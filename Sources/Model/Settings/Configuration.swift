@@ -117,6 +117,7 @@ package struct Configuration: Equatable, Sendable {
   package var siteKeyFiles: [KeyFile] = []
   package var log = Log()
   package var api = API()
+  package var haproxy: HAProxy = HAProxy()
   package var apiGroupPosition: Position?
   /// Hash of the file's bytes.
   package var digest: UInt64

@@ -2,13 +2,12 @@
 
 import Control
 import Primitives
-import Templates
 
 extension Reader {
   private static let topLevel = Keys(
     [
       "node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults", "alerts",
-      "sites", "dns", "cloud", "bgp",
+      "sites", "dns", "cloud", "bgp", "haproxy",
     ])
 
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
@@ -74,6 +73,7 @@ extension Reader {
       add(position, "node: \"\(node)\" is not among the members", nearestMember(node.text, references))
     }
     if let field = fields["api"] { api(field, &configuration, hasCluster: references.hasCluster) }
+    if let field = fields["haproxy"] { configuration.haproxy = haproxy(field, configuration) }
     remarkOnDoubleTLS(configuration.listeners, configuration.pools)
     checkSpan(fields, configuration)
     sitesAndDNSOfMembers(fields, &configuration, references)
@@ -97,6 +97,11 @@ extension Reader {
       // One that a route can be switched to waits for that.
       if configuration.canBeSwitchedTo(pool) { continue }
       configuration.warnings.append(Configuration.unusedWarning(pool))
+    }
+    for name in Set(configuration.log.access?.capture?.map(\.listener) ?? []).subtracting(
+      configuration.listeners.map(\.name)
+    ).sorted() {
+      configuration.warnings.append("log.access.capture.\(name) has no effect, because there is no such listener")
     }
     for listener in configuration.listeners {
       configuration.warnings += sharedCookies(of: listener, configuration.pools)
@@ -196,65 +201,5 @@ extension Reader {
     }
     log.access = fields["access"].flatMap(accessLog)
     return log
-  }
-
-  private func syslogHost(_ url: String, _ field: Field) -> AccessLogConfiguration.Target? {
-    var host = url.hasPrefix("syslog://") ? url.dropFirst(9) : ""
-    if host.hasSuffix("/") { host.removeLast() }
-    var port: UInt16? = 514
-    if !host.hasSuffix("]"), let colon = host.lastIndex(of: ":") {
-      (host, port) = (host[..<colon], Endpoint.parsePort(host[colon...].dropFirst()))
-    }
-    let address = Endpoint("\(host == "localhost" ? "127.0.0.1" : host):1")?.address
-    guard let port, address != nil || HostName.isValid(host) else {
-      wrongType(
-        field, "syslog://HOST or syslog://HOST:PORT", example: "syslog://192.0.2.9:514 or syslog://[2001:db8::9]")
-      return nil
-    }
-    return .remote(host: address?.description ?? String(host), port: port)
-  }
-
-  private func accessLog(_ field: Field) -> AccessLogConfiguration? {
-    let shape = "{to: /var/log/afloat/access.log, format: combined}"
-    guard let fields = self.fields(field, Keys(["to", "format", "only"]), shape: shape) else { return nil }
-    let formats: KeyValuePairs<String, AccessLogConfiguration.Format> = [
-      "combined": .combined, "json": .json, "hap": .hap,
-    ]
-    var log = AccessLogConfiguration(target: .standardOutput)
-    if let format = fields["format"], case .mapping = format.value.content {
-      (log.format, log.template) = (.template, template(format, for: .log))
-    } else {
-      log.format = choice(fields["format"], formats, besides: ["{template: TEXT}"]) ?? .combined
-    }
-    log.onlyErrors = choice(fields["only"], ["errors": true])
-    guard let to = fields["to"] else {
-      if !fields.isEmpty {
-        add(field.keyPosition, "\(field.path) has no destination", "set `to:` to a file path, stdout, syslog or none")
-      }
-      return nil
-    }
-    guard let target = logTarget(to) else { return nil }
-    log.target = target
-    return log
-  }
-
-  private func logTarget(_ to: Field) -> AccessLogConfiguration.Target? {
-    switch to.text {
-    case "none": return nil
-    case "stdout": return .standardOutput
-    case "syslog": return .syslog
-    case let url? where url.hasPrefix("syslog:"):
-      return syslogHost(url, to)
-    case let path? where path.hasPrefix("/") && !path.hasSuffix("/") && !path.utf8.contains(0):
-      return .file(path)
-    default:
-      let file = "write the absolute path of a file, for instance /var/log/afloat/access.log"
-      let nearest = to.text.flatMap { Spelling.nearest(to: $0, among: ["none", "stdout", "syslog"]) }
-      add(
-        to.position, "\(to.path) cannot be \(to.value.kind)",
-        nearest.map { "did you mean \"\($0)\"?" }
-          ?? "choose from none, stdout, syslog, or \(file)")
-      return nil
-    }
   }
 }

@@ -10,7 +10,7 @@ extension Reader {
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
       "when_all_down", "passive", "keepalive", "tls", "reuse", "on_down", "port", "protocol", "when_unreachable",
-      "error_pages", "intercept_errors", "affinity_group", "resolvers",
+      "error_pages", "intercept_errors", "affinity_group", "resolvers", "expect_up",
     ])
 
   func pools(_ field: Field, _ references: inout References) -> [PoolConfiguration] {
@@ -57,6 +57,7 @@ extension Reader {
     pool.cookieSetByServer = isSetByServer
     pool.cookiePrivate = isPrivate
     pool.affinityGroup = self.name(fields["affinity_group"], "group")
+    pool.expectUp = integer(fields["expect_up"], 1...Self.maximumServersPerPool)
     pool.resolvers = fields["resolvers"].flatMap(resolvers)
     pool.errorPages = fields["error_pages"].map(errorPages)
     pool.interceptErrors = fields["intercept_errors"].map { field in

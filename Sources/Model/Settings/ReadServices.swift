@@ -6,7 +6,8 @@ import Primitives
 extension Reader {
   private static let serviceKeys = Keys(
     [
-      "kind", "run", "units", "vip", "ports", "lease", "failover", "prefer", "failback", "postgresql",
+      "kind", "run", "units", "vip", "ports", "lease", "failover", "prefer", "failback", "postgresql", "health_port",
+      "open_replicas",
     ])
   private static let maximumPorts = 16
   private static let times = ["every", "timeout", "demote_timeout"]
@@ -44,6 +45,7 @@ extension Reader {
       if let cluster = configuration.cluster, cluster.spansSites { span(&service, fields, over: cluster) }
       // Debian gives its first cluster this port.
       if kind == .postgresql, fields["ports"] == nil, service.cluster == "15/main" { service.ports = [5432] }
+      outsideBalancers(fields, &service)
       if let kind { checkKeys(of: kind, fields) }
       checkOwners(of: service, fields, &owners)
       configuration.warnings += warnings(service, configuration.cluster)
@@ -188,6 +190,14 @@ extension Reader {
     return items.compactMap { integer($0, 1...65535).flatMap(UInt16.init(exactly:)) }
   }
 
+  private func outsideBalancers(_ fields: Fields, _ service: inout ServiceConfiguration) {
+    service.healthPort = integer(fields["health_port"], 1...65_535).map { UInt16($0) }
+    service.openReplicas = flag(fields["open_replicas"]) ?? false
+    if let field: Field = fields["open_replicas"], service.openReplicas, !service.hasCopies {
+      add(field.keyPosition, "\(field.path): service \"\(service.name)\" has no replicas", "remove this key")
+    }
+  }
+
   private func followedVIP(_ field: Field, _ service: ServiceConfiguration, _ references: inout References) -> String? {
     guard let name = name(field, "VIP") else { return nil }
     guard references.vips.contains(name) else {
@@ -210,6 +220,7 @@ extension Reader {
   /// Ports, units and clusters of PostgreSQL belong to one service each.
   private func checkOwners(of service: ServiceConfiguration, _ fields: Fields, _ owners: inout [String: String]) {
     var things = service.ports.map { (what: "port \($0)", field: fields["ports"]) }
+    if let port: UInt16 = service.healthPort { things.append((what: "port \(port)", field: fields["health_port"])) }
     things += service.units.map { (what: $0, field: fields["units"]) }
     if service.kind == .postgresql {
       things.append((what: "the PostgreSQL cluster \(service.cluster)", field: fields["postgresql"] ?? fields["kind"]))

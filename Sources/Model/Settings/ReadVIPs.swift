@@ -6,6 +6,7 @@ import Primitives
 extension Reader {
   static let maximumVIPs = 256
   static let maximumAddressesPerVIP = 16
+  private static let longestLabel: Int = 15
   private static let vipKeys = Keys(
     [
       "addresses", "interface", "prefer", "failback", "requires", "announce", "on_change", "quorum", "lease", "reach",
@@ -27,7 +28,7 @@ extension Reader {
       let failback = self.failback(fields["failback"])
       let requires = self.requires(fields["requires"], references)
       let announce = duration(fields["announce"], .seconds(1) ... .seconds(3600), example: "60s") ?? .seconds(60)
-      let onChange = fields["on_change"].flatMap { absolutePath($0, example: "/usr/local/bin/vip-changed") }
+      let hook: (path: String, options: HookOptions?)? = fields["on_change"].flatMap(self.hook)
       let leader = references.followed[name]
       let lease = leader.map { followersLease($0, fields) } ?? self.lease(fields, cluster)
       let reach = fields["reach"].flatMap { self.reach($0) }
@@ -36,7 +37,11 @@ extension Reader {
       var vip = VIPConfiguration(
         name: name, addresses: addresses, interface: interface ?? cluster.interfaces[0], prefer: prefer,
         failback: failback,
-        requires: requires, announce: announce, onChange: onChange, lease: lease)
+        requires: requires, announce: announce, onChange: hook?.path, lease: lease)
+      vip.hook = hook?.options
+      let items: [Field] = fields["addresses"].flatMap { list($0, item: "192.0.2.100/24") } ?? []
+      let labels: [String] = items.map { $0["label"]?.text ?? "" }
+      if labels.contains(where: { !$0.isEmpty }) { vip.labels = labels }
       vip.reach = reach
       if servesAll {
         // `checkSteering` fills in the rest.
@@ -65,7 +70,7 @@ extension Reader {
     }
     var prefixes: [AddressPrefix] = []
     for item in items {
-      guard let prefix = vipAddress(item, interface) else { continue }
+      guard let prefix = labelledAddress(item, interface) else { continue }
       let address = prefix.address
       if let owner = owners[address] {
         let place = owner == name ? "listed twice" : "an address of VIP \"\(owner)\" too"
@@ -80,6 +85,45 @@ extension Reader {
       prefixes.append(prefix)
     }
     return prefixes.count == items.count ? prefixes : nil
+  }
+
+  private func hook(_ field: Field) -> (path: String, options: HookOptions?)? {
+    let example: String = "/usr/local/bin/vip-changed"
+    guard case .mapping = field.value.content else { return absolutePath(field, example: example).map { ($0, nil) } }
+    guard
+      let fields: Fields = self.fields(
+        field, Keys(["run", "events", "timeout", "sandbox"]), shape: "{run: \(example)}")
+    else { return nil }
+    var options: HookOptions = HookOptions()
+    options.hasStates = choice(fields["events"], ["moves": false, "states": true]) ?? false
+    options.sandbox = flag(fields["sandbox"]) ?? true
+    if let limit: Field = fields["timeout"] {
+      options.timeout =
+        limit.text == "none" ? nil : duration(limit, .seconds(1) ... .seconds(24 * 3600), example: "30s")
+    }
+    return required(fields, "run", "for instance \(example)") { absolutePath($0, example: example) }.map {
+      ($0, options)
+    }
+  }
+
+  /// An address, or `{address: …, label: …}`.
+  private func labelledAddress(_ field: Field, _ interface: String?) -> AddressPrefix? {
+    guard case .mapping = field.value.content else { return vipAddress(field, interface) }
+    guard
+      let fields: Fields = self.fields(
+        field, Keys(["address", "label"]), shape: "{address: 192.0.2.100/24, label: \"eth0:1\"}"),
+      let prefix: AddressPrefix = required(
+        fields, "address", "for instance 192.0.2.100/24", { vipAddress($0, interface) })
+    else { return nil }
+    guard let label: Field = fields["label"], let bytes = text(label, "a label", example: "\"eth0:1\"")?.utf8 else {
+      return prefix
+    }
+    if prefix.address.family == .v6 {
+      add(label.keyPosition, "\(label.path): Linux has no labels for IPv6 addresses", "remove the label")
+    } else if bytes.count > Self.longestLabel || !bytes.allSatisfy({ (33...126).contains($0) }) {
+      wrongType(label, "at most \(Self.longestLabel) ASCII characters without spaces", example: "\"eth0:1\"")
+    }
+    return prefix
   }
 
   private func vipAddress(_ field: Field, _ interface: String?) -> AddressPrefix? {

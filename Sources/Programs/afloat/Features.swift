@@ -8,6 +8,7 @@ internal import BGPFeature
 internal import CertificatesFeature
 internal import CloudFeature
 internal import DirectFeature
+internal import HAProxyFeature
 internal import PathsFeature
 internal import ServicesFeature
 internal import SitesFeature
@@ -26,5 +27,6 @@ let features: [any Feature.Type] = [
   AlertsFeature.self,
   ApplyFeature.self,
   ZoneFeature.self,
+  HAProxyFeature.self,
   AdoptionFeature.self,
 ]

@@ -25,14 +25,13 @@ private func take(_ queue: inout HookQueue) -> (event: HookEvent, dropped: Int)?
     return path
   }
 
-  private func runner(timeLimit: TimeSpan = HookRunner.timeLimit) throws -> (HookRunner, EventLog) {
+  private func runner() throws -> (HookRunner, EventLog) {
     var logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
     logger.logLevel = .critical
     let events = EventLog(directory: folder.path, node: "n1", logger: logger)
     return (
       try HookRunner(
-        environment: ["PATH=/usr/bin:/bin", "OUT=\(folder.path)/out"], events: events, logger: logger,
-        timeLimit: timeLimit), events
+        environment: ["PATH=/usr/bin:/bin", "OUT=\(folder.path)/out"], events: events, logger: logger), events
     )
   }
 
@@ -94,10 +93,13 @@ private func take(_ queue: inout HookQueue) -> (event: HookEvent, dropped: Int)?
     let path = try script(
       "echo $AFLOAT_VIP >> $OUT; [ $AFLOAT_VIP = web ] && (sleep 3; echo late >> $OUT) & [ $AFLOAT_VIP = web ] && sleep 60"
     )
-    let (runner, events) = try runner(timeLimit: .milliseconds(2_000))
-    runner.post(event("web", .gained, "first", path))
-    runner.post(event("web", .lost, "second", path))
-    runner.post(event("other", .gained, "", path))
+    let (runner, events) = try runner()
+    for var one in [
+      event("web", .gained, "first", path), event("web", .lost, "second", path), event("other", .gained, "", path),
+    ] {
+      one.options.timeout = .milliseconds(2_000)
+      runner.post(one)
+    }
     #expect(await wait { written().count == 3 }, "the second event came after the kill")
     #expect(written().prefix(2).sorted() == ["other", "web"] && written().last == "web")
     #expect(events.newest(10).first { $0.subject == "web" }?.cause.contains("took longer than 2000 ms") == true)

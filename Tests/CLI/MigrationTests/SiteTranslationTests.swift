@@ -81,7 +81,11 @@ import Testing
       "server b b.example:80 check resolvers r\nresolvers r\nnameserver n 192.0.2.9:8600",
       "resolvers: [192.0.2.9:8600]"
     ),
-    ("bind :7780\nstats uri /s", "listen: 127.0.0.1:7781"),
+    ("bind :7781\nstats uri /s", "statistics_port: 7782"),
+    ("global\nstats socket /run/a uid 7 mode 660 level admin", "{listen: /run/a, user: 7, mode: 660, level: admin}"),
+    ("global\nstats socket /run/a", "weight: 1}"),
+    ("log /dev/log local3\nlog /dev/log local1 notice\nlog-tag lb", "tag: lb, facility: local3"),
+    ("server b 192.0.2.22:80 check\noption httpchk /primary", "expect_up: 1"),
     (
       "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
       "metrics: token"
@@ -151,7 +155,9 @@ import Testing
     ),
     ("log stdout local0\nlog-format '%ci %sslc'", .incomplete),
     ("stick on src\nserver b 192.0.2.22:80 check maxconn 1 maxqueue 1", .incomplete),
-    ("server b 127.0.0.1:81 check\nlisten s\nmode http\nbind :81\nstats uri /", .incomplete),
+    ("stats uri /s\nstats admin if TRUE", .incomplete), ("stats uri /s?key=secret", .closed),
+    ("global\nstats socket 127.0.0.1:9999 level admin", .incomplete), ("global\nstats socket /etc/a", .incomplete),
+    ("log /dev/log local0\nlog 192.0.2.9 local0", .incomplete), ("log /dev/log format rfc5424 local0", .incomplete),
     (#"http-response replace-header Location ^http://app(.*) https://www\1"#, .incomplete),
     ("http-request set-path /a/%[hdr(a)]", .incomplete),
     ("http-request set-path %[path,regsub(^/a,/b,i)]", .closed),

@@ -86,6 +86,8 @@ import Testing
     "PathsFeature": agentKit.union(["Fitness", "Paths", "Wire"]),
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours", "TLS"]),
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
+    "RuntimeAPI": [],
+    "HAProxyFeature": agentKit.union(["RuntimeAPI"]),
     "BGPFeature": agentKit.union(["BGP"]),
     "AdoptionFeature": agentKit.union(["Fitness", "Wire"]),
     "FirewallRules": ["Kernel", "Primitives"],
@@ -100,7 +102,7 @@ import Testing
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
       "AlertsFeature", "AdoptionFeature", "ApplyFeature", "CloudFeature", "BGPFeature", "SteeringFeature",
-      "DirectFeature", "PathsFeature",
+      "DirectFeature", "PathsFeature", "HAProxyFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
@@ -110,7 +112,7 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Paths", "Cache",
+    "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Paths", "Cache", "RuntimeAPI",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [

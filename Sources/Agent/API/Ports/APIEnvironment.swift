@@ -50,6 +50,13 @@ package struct APIEnvironment: RunningAgent {
     try await PlannedMove(request, self).carryOut()
   }
 
+  package func setServer(_ request: APIServerRequest) async throws -> APIServerAnswer {
+    let warnings: [String] = try await APIRoutes.admit(request, self)
+    var answer: APIServerAnswer = try await overrides.setServer(request)
+    answer.warning = warnings.first
+    return answer
+  }
+
   package func sources() async -> APISources {
     var sources = APISources(
       node: node, version: Software.version, started: started, configuration: configuration, view: controls.view)

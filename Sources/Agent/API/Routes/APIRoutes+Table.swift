@@ -64,10 +64,7 @@ extension APIRoutes {
       Endpoints.drain, status: { $0.recorded ? .accepted : .ok },
       { request, _ in try await agent.drains.drain(request, from: agent.node) }, preflight: nil)
     table.post(Endpoints.server) { request, _ in
-      let warnings: [String] = try await admit(request, agent)
-      var answer = try await agent.overrides.setServer(request)
-      answer.warning = warnings.first
-      return answer
+      try await agent.setServer(request)
     } preflight: {
       Preflight($0, warnings: try await admit($0, agent))
     }

@@ -48,7 +48,7 @@ enum APICaller: InitializableFromSource, Sendable {
   }
 
   /// Nil where the kernel does not tell.
-  private func user() async -> UInt32? {
+  func user() async -> UInt32? {
     guard case .socket(let channel) = self, let options = channel as? any SocketOptionProvider,
       let peer: Credentials = try? await options.unsafeGetSocketOption(
         level: .socket, name: .init(rawValue: Self.peerCredentials)

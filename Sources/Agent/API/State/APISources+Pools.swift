@@ -10,9 +10,10 @@ extension APISources {
   var thinnestPool: (name: String, spare: Int)? {
     guard view.balancer != nil else { return nil }
     let shown = Dictionary(pools.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
-    let spares = poolsInUse.sorted().compactMap { name -> (name: String, spare: Int)? in
+    let spares = poolsInUse.subtracting(configuration.statisticsPools).sorted().compactMap {
+      name -> (name: String, spare: Int)? in
       let line = configuration.pools.standIns(behind: name)
-      guard let own = line.first, own.ofService == nil,
+      guard let own = line.first, own.ofService == nil, own.expectUp == nil,
         configuration.dns?.detours.contains(where: { $0.via == name }) != true
       else { return nil }
       let working = line.flatMap { shown[$0.name]?.servers ?? [] }.filter { $0.takesNewClients || $0.state == .backup }

@@ -133,7 +133,7 @@ extension APISources {
           shown.exclusion = seen.exclusion
           return shown
         })
-      shown.label = pool.labelled?.label
+      (shown.label, shown.expectUp) = (pool.labelled?.label, pool.expectUp)
       // The link is the check of a way to another site.
       if let site = configuration.dns?.detours.first(where: { $0.via == pool.name })?.site,
         let absence = self.shown.dns?.sites.first(where: { $0.name == site })?.absence

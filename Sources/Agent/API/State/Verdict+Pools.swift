@@ -27,7 +27,7 @@ extension Verdict {
       }
       judgeFailingServers(of: pool)
       judgeErrors(of: pool)
-      let down = pool.servers.filter { $0.state == .down }
+      let down = pool.failedServers
       if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
         add(
           .serversDown, .pool(pool.name),

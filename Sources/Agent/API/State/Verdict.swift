@@ -41,6 +41,11 @@ struct Verdict {
       let nodes = difference.groups.flatMap(\.members).map(\.text)
       add(.vipAddressesDiffer, .vip(difference.vip), difference.words, nodes: nodes)
     }
+    for (vip, failure) in sources.view.hookFailures.sorted(by: { $0.key < $1.key }) {
+      add(
+        .hookFailed, .vip(vip), "the hook of VIP \(vip) failed on \(sources.node): \(failure)",
+        remedy: "finish its work by hand, and run afloat reload there")
+    }
     // While keepalived has the VIPs, they have no holder in the election, and that is no fault.
     guard let elector = sources.view.elector, sources.view.adoption?.phase ?? .adopted == .adopted else { return }
     let vips = sources.vips

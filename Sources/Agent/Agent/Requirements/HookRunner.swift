@@ -1,7 +1,8 @@
-// `on_change` hooks: programs that operators have run when a VIP comes or goes. Each VIP has a queue of its own and at most
-// one hook running, so its events arrive in order; a hook that hangs holds up nobody else's, and no election.
+// `on_change` hooks: programs that operators have run when a VIP comes or goes. Each VIP has a queue of its own, so its
+// events arrive in order; a hook that hangs holds up nobody else's, and no election.
 
 package import AgentKit
+package import Control
 internal import Dispatch
 internal import Kernel
 package import Logging
@@ -10,7 +11,13 @@ internal import Synchronization
 
 package struct HookEvent: Equatable, Sendable {
   /// `lost`: the address is gone or going; `failed`: it could not be added.
-  package enum Kind: String, Sendable { case gained, lost, failed }
+  package enum Kind: String, Sendable {
+    case gained, lost, failed
+    /// With `events: states`, these replace `lost` and `failed`.
+    case standby, fault, stopped
+
+    var endsHolding: Bool { self != .gained && self != .failed }
+  }
   package var vip: String
   package var kind: Kind
   package var cause: String
@@ -20,6 +27,7 @@ package struct HookEvent: Equatable, Sendable {
   package var interface: String
   /// Of a possible false alarm. The hook waits until then, and the opposite event cancels it.
   package var notBefore: Instant?
+  package var options: HookOptions = HookOptions()
 
   package init(vip: String, kind: Kind, cause: String, path: String, addresses: String = "", interface: String = "") {
     self.vip = vip
@@ -31,7 +39,7 @@ package struct HookEvent: Equatable, Sendable {
   }
 
   fileprivate func undoes(_ earlier: HookEvent, now: Instant) -> Bool {
-    now < earlier.notBefore ?? now && Set([kind, earlier.kind]) == [.gained, .lost]
+    now < earlier.notBefore ?? now && [[.gained, .lost], [.gained, .standby]].contains(Set([kind, earlier.kind]))
       && (path, addresses, interface) == (earlier.path, earlier.addresses, earlier.interface)
   }
 
@@ -75,8 +83,6 @@ package struct HookQueue: Sendable {
 }
 
 package final class HookRunner: Sendable {
-  /// A hook that takes longer is killed with all that it started.
-  package static let timeLimit = TimeSpan.seconds(30)
   /// So many lines of a run go into the log.
   package static let maximumLines = 100
   /// How long a stopping agent waits for hooks that run or wait.
@@ -90,10 +96,11 @@ package final class HookRunner: Sendable {
 
   let wakeUp: WakeUp
   let environment: [String]
-  let timeLimit: TimeSpan
   let logger: Logger
   /// Called when a hook begins with `gained`, and when one has ended with `lost`.
   let note: @Sendable (_ vip: String, _ isGained: Bool) -> Void
+  /// Called with the cause of each failure, and with nil after each success.
+  let judge: @Sendable (_ vip: String, _ failure: String?) -> Void
   private let events: EventLog
   private let mail = Mutex(Mail())
   private let ended = DispatchSemaphore(value: 0)
@@ -101,15 +108,15 @@ package final class HookRunner: Sendable {
   /// Starts the thread.
   /// - Parameter environment: what every hook gets, `NAME=VALUE` each.
   package init(
-    environment: [String], events: EventLog, logger: Logger, timeLimit: TimeSpan = HookRunner.timeLimit,
-    note: @escaping @Sendable (String, Bool) -> Void = { _, _ in }
+    environment: [String], events: EventLog, logger: Logger,
+    note: @escaping @Sendable (String, Bool) -> Void = { _, _ in },
+    judge: @escaping @Sendable (String, String?) -> Void = { _, _ in }
   ) throws {
-    self.note = note
+    (self.note, self.judge) = (note, judge)
     wakeUp = try WakeUp()
     self.environment = environment
     self.events = events
     self.logger = logger
-    self.timeLimit = timeLimit
     try Threads.start("hooks") { [self] in
       do { try HookLoop(runner: self).run() } catch { logger.error("cannot run hooks: \(error)") }
       ended.signal()
@@ -121,7 +128,7 @@ package final class HookRunner: Sendable {
     wakeUp.signal()
   }
 
-  /// Returns when everything that was posted has been run, or after some seconds; what runs then is killed.
+  /// Returns when everything that was posted has been run, or after some seconds; a run with a time limit is then killed.
   package func stop() {
     mail.withLock { $0.stopBy = Clock.monotonic + Self.patienceAtStop }
     wakeUp.signal()
@@ -137,7 +144,8 @@ package final class HookRunner: Sendable {
   }
 
   func failed(_ event: HookEvent, _ why: String) {
-    events.record(
-      "hook_failed", subject: event.vip, cause: "\(event.path) (\(event.kind.rawValue)): \(why)", level: .warning)
+    let cause: String = "\(event.path) (\(event.kind.rawValue)): \(why)"
+    events.record("hook_failed", subject: event.vip, cause: cause, level: .warning)
+    judge(event.vip, cause)
   }
 }

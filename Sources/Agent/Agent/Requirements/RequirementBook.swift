@@ -138,6 +138,18 @@ package struct RequirementBook: Sendable {
     serviceVIPs.contains(vip.name) ? [] : facts.obstacles(of: vip.name)
   }
 
+  /// By VIP: the cause if a strict requirement fails. A VIP has no entry while it waits for a result.
+  var strictFailures: [String: String?] {
+    vips.reduce(into: [:]) { all, vip in
+      let strict: [Requirement] = vip.requires.filter { $0.strict && !covered.contains($0.kind) }
+      if let failed: Requirement = strict.first(where: { answers[$0.kind]?.met == false }) {
+        all[vip.name] = "\(failed.words): \(cause(of: failed))"
+      } else if strict.allSatisfy({ answers[$0.kind] != nil }) {
+        all[vip.name] = .some(nil)
+      }
+    }
+  }
+
   var obstructedVIPs: Set<String> { Set(vips.map(\.name).filter { !facts.obstacles(of: $0).isEmpty }) }
 
   /// Why it does not serve, or that it does.

@@ -15,9 +15,16 @@ struct VIPHooks {
   private let events: EventLog
   private let logger: Logger
   private let store: HookStore
+  private let board: StateBoard
+  /// The VIPs whose hook has `events: states`.
+  private var stateful: [String: VIPConfiguration] = [:]
+  private var states: HookStates = HookStates()
+  /// See `RequirementBook.strictFailures`.
+  private var strictFailures: [String: String?] = [:]
+  private var isStopping: Bool = false
 
-  init(environment: [String], events: EventLog, logger: Logger, store: HookStore) {
-    self.store = store
+  init(environment: [String], events: EventLog, logger: Logger, store: HookStore, board: StateBoard) {
+    (self.store, self.board) = (store, board)
     self.environment = environment
     self.events = events
     self.logger = logger
@@ -38,6 +45,24 @@ struct VIPHooks {
     }
   }
 
+  /// Call at the start, and when the plan has changed. A reload also ends the reports of earlier failures.
+  mutating func configure(_ vips: [VIPConfiguration]) {
+    let wanted: [VIPConfiguration] = vips.filter { $0.onChange != nil && $0.hook?.hasStates == true }
+    stateful = Dictionary(wanted.map { ($0.name, $0) }) { first, _ in first }
+    states.configure(Array(stateful.keys), held: Set(held.keys))
+    board.update { $0.hookFailures = [:] }
+  }
+
+  mutating func note(strictFailures: [String: String?]) {
+    self.strictFailures = strictFailures
+    for vip in stateful.values { tellState(of: vip, (strictFailures[vip.name] ?? nil) ?? "this node is a standby") }
+  }
+
+  mutating func noteStop() {
+    isStopping = true
+    for vip in stateful.values { tellState(of: vip, "the agent is stopping") }
+  }
+
   /// Call with the present VIPs before the plan changes, and before `loseAll`.
   mutating func remember(_ vips: [VIPConfiguration]) {
     for vip in vips where held[vip.name] != nil { held[vip.name] = vip }
@@ -55,6 +80,8 @@ struct VIPHooks {
     for name in store.vips {
       let vip: VIPConfiguration? = vips.first { $0.name == name && $0.onChange != nil }
       if vip == nil { store.note(name, isGained: false) }
+      // A hook with states learns the node's state anyway.
+      if vip?.hook?.hasStates == true { continue }
       run(vip, .lost, "the previous agent ended while this node held the VIP")
     }
   }
@@ -67,15 +94,36 @@ struct VIPHooks {
   private mutating func run(
     _ vip: VIPConfiguration?, _ kind: HookEvent.Kind, _ cause: String, after delay: TimeSpan? = nil
   ) {
-    guard let vip, let path = vip.onChange else { return }
+    guard let vip else { return }
+    if vip.hook?.hasStates != true { return post(vip, kind, cause, after: delay) }
+    if stateful[vip.name] != nil { return tellState(of: vip, cause, after: delay) }
+    // A reload has removed the VIP from this node.
+    if kind == .lost { post(vip, .standby, cause) }
+  }
+
+  private mutating func tellState(of vip: VIPConfiguration, _ cause: String, after delay: TimeSpan? = nil) {
+    let facts: HookStates.Facts = HookStates.Facts(
+      isHeld: held[vip.name] != nil,
+      isFaulty: strictFailures[vip.name].map { $0 != nil },
+      isStopping: isStopping)
+    for kind in states.events(of: vip.name, facts) { post(vip, kind, cause, after: delay) }
+  }
+
+  private mutating func post(
+    _ vip: VIPConfiguration, _ kind: HookEvent.Kind, _ cause: String, after delay: TimeSpan? = nil
+  ) {
+    guard let path: String = vip.onChange else { return }
     do {
       if runner == nil {
-        runner = try HookRunner(environment: environment, events: events, logger: logger, note: store.note)
+        runner = try HookRunner(environment: environment, events: events, logger: logger, note: store.note) {
+          [board] vip, failure in board.update { $0.hookFailures[vip] = failure }
+        }
       }
       var event: HookEvent = HookEvent(
         vip: vip.name, kind: kind, cause: cause, path: path,
         addresses: vip.addresses.map(\.description).joined(separator: " "), interface: vip.interface)
       event.notBefore = delay.map { Clock.monotonic + $0 }
+      event.options = vip.hook ?? HookOptions()
       runner?.post(event)
     } catch { logger.error("cannot run the hook of VIP \(vip.name): \(error)") }
   }

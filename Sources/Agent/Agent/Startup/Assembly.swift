@@ -18,6 +18,7 @@ struct Assembly {
   private let member: ClusterParts?
   private let reloader: Reloader
   private let network: NetworkAPI
+  private let sidePorts: SidePortKeeper
   /// The parts that are built from the reloader. They take no share in reloads and steps.
   private let lateParts: [any AgentPart]
   private let agent: APIEnvironment
@@ -48,8 +49,9 @@ struct Assembly {
     let accessLog = AccessLogKeeper(logger: logger) { [supervisor] in supervisor.post(.accessLog($0)) }
     accessLog.begin(context.board.configuration.log.access?.target)
     network = NetworkAPI(certificates: certificates, logger: logger)
+    sidePorts = SidePortKeeper(context)
     // The access log comes last, so that a reload that another part refuses creates no file.
-    parts += [network, LogPart(sink: sink, events: context.events), accessLog]
+    parts += [network, sidePorts, LogPart(sink: sink, events: context.events), accessLog]
 
     reloader = Reloader(
       options, directories, context, supervisor: supervisor, written: file.loaded.configuration.pools, parts: parts)
@@ -126,6 +128,7 @@ struct Assembly {
     if member != nil { StoredName(in: directories.state).store(file.node) }
     await noteFile()
     await network.serve(agent, file.loaded)
+    await sidePorts.serve(agent)
     for part in agent.parts { part.start(agent) }
     // The framework's everyday lines are of no use to operators.
     var quiet = context.logger

@@ -40,6 +40,7 @@ package final class Supervisor: ChildControls {
     case facts([String: CheckFacts], CheckFacts.Source)
     case otherAddresses([NodeName: [IPAddress]])
     case endKeepAlive([IPAddress])
+    case resetTunnels(pool: String, server: String)
     case stop
   }
 
@@ -173,6 +174,12 @@ package final class Supervisor: ChildControls {
         "warning", subject: service, cause: "cannot reset client connections, so they will time out: \(error)")
     }
   }
+  package func openReplica(of service: String, for time: TimeSpan) {
+    if let deadlines: GateDeadlines = gate?.deadlines {
+      gate?.clients(of: service)?.admit(behind: deadlines, for: time)
+    }
+  }
+  package func resetTunnels(of server: String, in pool: String) { post(.resetTunnels(pool: pool, server: server)) }
   package func setService(_ wish: ServiceWish) { post(.service(wish)) }
   package func record(_ kind: String, subject: String, cause: String) {
     events.record(kind, subject: subject, cause: cause)

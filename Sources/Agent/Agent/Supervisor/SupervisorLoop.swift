@@ -88,7 +88,7 @@ final class SupervisorLoop {
     self.listeners = listeners
     hooks = VIPHooks(
       environment: supervisor.plan.programEnvironment, events: supervisor.events, logger: supervisor.logger,
-      store: HookStore(directory: stateDirectory, logger: supervisor.logger))
+      store: HookStore(directory: stateDirectory, logger: supervisor.logger), board: supervisor.board)
     poller = try Poller(capacity: 64)
     timer = try Timer()
     progress = try ProgressPage()
@@ -220,6 +220,8 @@ final class SupervisorLoop {
     case .facts(let facts, let source):
       if requirements.facts.take(facts, from: source) { tellStandings(isNews: true) } else { tellChecks() }
     case .endKeepAlive(let addresses): if balancer.isReady { tellBalancer(.endKeepAlive(addresses: addresses)) }
+    case .resetTunnels(let pool, let server):
+      if balancer.isReady { tellBalancer(.resetTunnels(pool: pool, server: server)) }
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)
     case .stop: beginStop()
     }
@@ -284,6 +286,7 @@ final class SupervisorLoop {
     balancer.restartAt = nil
     phase = .partingWithVIPs(Clock.monotonic + Self.timeToPart)
     tellElector(.draining(true))
+    hooks.noteStop()
   }
 
   private func advanceStop(_ now: Instant) {

@@ -14,6 +14,8 @@ extension SupervisorLoop {
       plan.judgedVIPs ?? plan.elector?.vips ?? [], pools: plan.balancer?.pools ?? [],
       serviceVIPs: Set((plan.elector?.services ?? []).compactMap(\.vip)))
     requirements.withheld = plan.withheldVIPs
+    hooks.configure(
+      plan.elector?.members.first { $0.name == plan.node }?.role == .voter ? plan.elector?.vips ?? [] : [])
     // The elector forgets the standings of VIPs that it does not have.
     if plan.judgedVIPs != nil { requirements.forgetTold() }
     let outside = requirements.outside
@@ -71,6 +73,7 @@ extension SupervisorLoop {
     if split > 0 { tellElector(.standings(Array(changes[..<split]))) }
     tellChecks()
     if split < changes.count { tellElector(.standings(Array(changes[split...]))) }
+    hooks.note(strictFailures: requirements.strictFailures)
     let (shown, obstructed) = (requirements.shown, requirements.obstructedVIPs)
     supervisor.board.update { ($0.requirements, $0.obstructedVIPs) = (shown, obstructed) }
   }

@@ -32,6 +32,8 @@ package struct NodeView: Sendable {
   package var switches: [RouteSwitch] = []
   /// The balancer has been told to close its listeners.
   package var isStopping = false
+  /// By VIP: the failure of its hook's last run.
+  package var hookFailures: [String: String] = [:]
 
   package init() {}
 }
@@ -65,6 +67,10 @@ package protocol NodeControls: AnyObject, Sendable {
   func setService(_ wish: ServiceWish)
   /// Resets the clients of a service that this node no longer serves; with `outgoing`, this node's connections to its VIP. Blocks.
   func resetClients(of service: String, outgoing: Bool)
+  /// Opens the ports of a service that this node does not lead, for this long from now. Zero shuts them.
+  func openReplica(of service: String, for time: TimeSpan)
+  /// See `BalancerCommand.resetTunnels`.
+  func resetTunnels(of server: String, in pool: String)
   /// Moves a VIP that this node holds and waits for the result.
   func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer
   /// Writes to the durable log; the time is now.
@@ -80,4 +86,6 @@ extension NodeControls {
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) {}
   /// A node without a gate leads no service.
   package func resetClients(of service: String, outgoing: Bool) {}
+  package func resetTunnels(of server: String, in pool: String) {}
+  package func openReplica(of service: String, for time: TimeSpan) {}
 }

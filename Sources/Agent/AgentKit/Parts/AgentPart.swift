@@ -79,6 +79,8 @@ package protocol RunningAgent: Sendable {
   var configurations: any ConfigurationControl { get }
   /// As `afloat move`. Throws `Refusal`.
   func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer
+  /// As `afloat server`, with its preflight. Throws `Refusal`.
+  func setServer(_ request: APIServerRequest) async throws -> APIServerAnswer
   /// Everything that the status is made of, now.
   func sources() async -> APISources
   func status(of sources: APISources) -> APIStatus

@@ -47,7 +47,7 @@ struct {
 enum { loopback = 1 };
 enum { ports_stop = 0, ports_pass = 1 };
 
-// Only the probe port of a VIP without quorum has a deadline for serving.
+// Only an open replica, and the probe port of a VIP without quorum, have a deadline for serving.
 static __always_inline int is_port_open(__u32 slot) {
   return is_before(word(slot, AFLOAT_GATE_OPEN)) || is_before(word(slot, AFLOAT_GATE_SERVE));
 }

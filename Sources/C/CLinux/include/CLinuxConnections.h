@@ -17,3 +17,5 @@ struct afloat_connection_end {
 // CONFIG_INET_DIAG_DESTROY. Needs CAP_NET_ADMIN.
 #define AFLOAT_MAXIMUM_RESETS 65536
 int afloat_reset_connections(const struct afloat_connection_end *ends, int count);
+// The user of the socket at `address`:`port` that is connected to 127.0.0.1:`server_port`, or a negative errno. All in host order.
+int64_t afloat_loopback_client_user(uint32_t address, uint16_t port, uint16_t server_port);

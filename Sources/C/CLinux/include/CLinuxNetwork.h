@@ -36,7 +36,8 @@ int afloat_netlink_open(struct afloat_netlink **connection);
 void afloat_netlink_close(struct afloat_netlink *connection);
 // Adds an address, for `lifetime` seconds (0: until it is removed); for one that is there, they begin anew. Those of IPv6 are
 // usable at once (no duplicate address detection) and never chosen as a source (deprecated from the start). Or removes it.
-int afloat_netlink_add_address(struct afloat_netlink *connection, const struct afloat_address *address, uint32_t lifetime);
+int afloat_netlink_add_address(struct afloat_netlink *connection, const struct afloat_address *address, uint32_t lifetime,
+                               const char *label); // empty: none
 int afloat_netlink_remove_address(struct afloat_netlink *connection, const struct afloat_address *address);
 // Sends libnl's message unless `code` tells of a failure in making it, waits for the result, and frees the message.
 int afloat_netlink_request(struct afloat_netlink *connection, void *message, int code);

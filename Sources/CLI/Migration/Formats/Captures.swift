@@ -35,6 +35,20 @@ struct Captures {
     slot.expression?.suggestsSecret == true ? (slot.line, nil) : slot
   }
 
+  /// The length of each header, for `log.access.capture`. Nil if a slot holds anything else.
+  static func lengths(_ slots: [Slot]) -> Mapping? {
+    var lengths: Mapping = Mapping()
+    for slot in slots {
+      let sample: Sample = Sample(slot.expression ?? "")
+      guard sample.name.isOne(of: "hdr fhdr res.fhdr"), sample.converters.isEmpty, sample.argument.isMade(of: "-_"),
+        sample.argument.first?.isLetter == true, sample.argument.count < 64, lengths[sample.argument] == nil,
+        let length: Int = slot.line.words.value(after: "len").flatMap({ Int($0) }), length > 0
+      else { return nil }
+      lengths[sample.argument] = .number(min(length, 1_024))
+    }
+    return lengths
+  }
+
   /// Captures as variables that are set before the first rule, when the request looks like `view`.
   func variables(_ view: MessageView) -> [String: Variable] {
     var all: [String: Variable] = [

@@ -11,14 +11,15 @@ extension HAProxyTranslator {
     let used = rules.backends(of: frontend)
     let addresses = [frontend.head[2]] + frontend.lines.all("bind").flatMap { $0[1].parts(",") }
     let ownPorts = addresses.compactMap { SocketAddress($0)?.port }
-    for line in ([frontend] + used).flatMap({ $0.lines.all("stats", "uri") }) {
-      let path = line[2].parts("?")[0]
+    let pages: [StatisticsPage] = ([frontend] + used).compactMap(StatisticsPage.init)
+    for page in pages {
+      let path = page.uri.parts("?")[0]
       for port in ownPorts { draft.statistics.append(port.isOne(of: "80 443") && path != "/" ? [path] : [port, path]) }
     }
     if showsOnlyStatistics(frontend, rules) {
       for port in ownPorts { draft.statistics.append([port]) }
       statisticsFrontends.append(frontend.head)
-      return frontend.head.takeBlock()
+      if pages.isEmpty { return frontend.head.takeBlock() }
     }
     // HAProxy reads HTTP as soon as the backend does.
     let isHTTP = frontend.isHTTP || !used.isEmpty && used.allSatisfy(\.isHTTP)
@@ -60,7 +61,10 @@ extension HAProxyTranslator {
       var listener = Mapping(["bind": .list(binds.map(\.yaml)), "mode": isHTTP ? nil : "tcp", "tls": tls?.value])
       listener.comment = frontend.head.origin
       listener.merge(body)
-      draft.listeners.add(index == 0 ? frontend.name : "\(frontend.name)-\(ports[0])", .map(listener))
+      let name: String = draft.listeners.add(
+        index == 0 ? frontend.name : "\(frontend.name)-\(ports[0])", .map(listener))
+      listeners[ObjectIdentifier(frontend.head), default: []].append(name)
+      noteName(name, of: "listeners", formerly: frontend.name)
     }
   }
 

@@ -26,10 +26,26 @@ extension HAProxyTranslator {
       let added = draft.pools.add("\(name)-\(rank[0].name)", pool)
       fallback = .of(["pool": .text(added)])
       nameServers.add(rank, of: added)
+      noteNames(of: added, rank, backend)
+      for server in rank {
+        server.line.note(
+          .changed,
+          "This backup is now in the fallback pool \(added), so `afloat server` and the access log use that pool's name."
+        )
+      }
     }
     nameServers.add(ranks[0], of: name)
     draft.pools[name] = pool(of: ranks[0], backend, fallback: fallback)
+    noteNames(of: name, ranks[0], backend)
     return name
+  }
+
+  private func noteNames(of pool: String, _ servers: [Server], _ backend: Section) {
+    noteName(pool, of: "pools", formerly: backend.name)
+    let entries: [Mapping.Entry] = draft.pools[pool]?.mapping?["servers"]?.mapping?.entries ?? []
+    for (entry, server) in zip(entries, servers) where server.line[0] == "server" {
+      noteName("\(pool)/\(entry.key)", of: "servers", formerly: server.name)
+    }
   }
 
   /// HAProxy uses one backup at a time and Afloat all together, so each further backup stands in as a pool of its own. So does
@@ -76,6 +92,8 @@ extension HAProxyTranslator {
       pool["servers"] = entries(servers, of: backend)
     }
     pool["check"] = CheckTranslator(backend: backend, servers: servers, global: global, draft: draft).check()
+    pool["expect_up"] = pool["check"]?.mapping.flatMap { RoleCheck($0)?.expectedCount(of: servers.count) }.map(
+      YAML.number)
     pool.merge(ChoiceTranslator(backend: backend, servers: servers, sections: sections).keys())
     pool.merge(FailureTranslator(backend: backend, servers: servers).keys())
     if backend.isHTTP { pool.merge(connections(backend, servers)) }
@@ -138,13 +156,14 @@ extension HAProxyTranslator {
       let weight = server.options.number("weight", 0...1000) ?? "1"
       guard server.options.has("disabled") else { return weight }
       server.line.note(
-        .changed,
-        "`disabled` becomes `weight: 0`, so this server gets no new clients. "
-          + "Use `afloat server` to change its weight or state at run time.")
+        RuntimeSockets(global: global).hasAdmin ? .incomplete : .changed,
+        "`disabled` becomes `weight: 0`, so this server gets no new clients, even after `enable server`. "
+          + "To let it return that way, restore its weight, and run `afloat server POOL/SERVER maint` once.")
       return "0"
     }
     let host = backend.lines.last { $0.fixedHost != nil }?.take().fixedHost
     let names = zip(backend.lines.all("server"), backend.serverNames(among: sections))
+    let needsWeights: Bool = hasTools
     var entries = Mapping()
     for (server, weight) in zip(servers, weights) {
       if server.line[0] == "server-template" {
@@ -159,7 +178,7 @@ extension HAProxyTranslator {
       var entry = Mapping([
         "address": address, "host": host.map(YAML.text), "tls": tls(server, of: backend, host: host),
       ])
-      if weights.distinct.count > 1 || weight == "0" { entry["weight"] = weight }
+      if weights.distinct.count > 1 || weight == "0" || needsWeights && weight != "100" { entry["weight"] = weight }
       if options["maxconn"] != "0" { entry["max_connections"] = options.number("maxconn", 1...1_000_000) }
       if options.has("backup"), servers.count > 1 { entry["backup"] = "yes" }
       if options.has("send-proxy") { entry["proxy_protocol"] = "v1" }

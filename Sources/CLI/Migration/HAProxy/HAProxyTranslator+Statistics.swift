@@ -1,20 +1,58 @@
-// Statistics pages and the Prometheus exporter become the API. It listens only on loopback, at a port that no listener or server
-// has, so no imported route publishes it.
+// The statistics, the runtime socket and their names become `haproxy`, and the Prometheus exporter becomes the API. Both listen
+// on loopback, at ports that no listener or server has, so no other route publishes them.
 
 extension HAProxyTranslator {
   private static let usualAPIPort = 7780
 
-  /// Whether a frontend serves nothing but statistics, and so needs no listener.
+  /// Whether a frontend serves nothing but statistics or metrics.
   func showsOnlyStatistics(_ frontend: Section, _ book: RuleBook) -> Bool {
     let used = book.backends(of: frontend)
     let responds = ([frontend] + used).flatMap(book.rules).contains { rule in
       switch rule.action {
-      case .answer, .redirect, .close: !rule.line.showsStatistics
+      case .answer, .redirect, .close: !rule.line.exportsMetrics
       case .backend(let name): backends[name] == nil || pools[name] != nil
       default: false
       }
     }
-    return !responds && frontend.head.children.contains(where: \.showsStatistics)
+    return !responds && frontend.head.children.contains { $0[0] == "stats" || $0.exportsMetrics }
+  }
+
+  private func freePort(from first: Int) -> Int {
+    let lines: [Directive] = sections.flatMap { [$0.head] + $0.lines }
+    let taken: [ClosedRange<Int>] = lines.flatMap { $0.words.dropFirst().prefix(3) }.flatMap { $0.parts(",") }
+      .compactMap { SocketAddress($0).flatMap { Bind.ports($0.port) } }
+    return (first...65_535).first { port in port != statisticsPort && !taken.contains { $0.contains(port) } } ?? first
+  }
+
+  func statisticsPool() -> String {
+    if let name: String = draft.statisticsPool { return name }
+    let port: Int = freePort(from: Self.usualAPIPort + 1)
+    let pool: Mapping = Mapping(
+      ["servers": .of(["agent": .text("127.0.0.1:\(port)")]), "check": "none", "passive": "none"],
+      comment: "Each node's agent serves the statistics, at haproxy.statistics_port.")
+    let name: String = draft.pools.add("statistics", .map(pool))
+    (statisticsPort, draft.statisticsPool) = (port, name)
+    return name
+  }
+
+  /// Tools will ask for servers by their names and weights.
+  var hasTools: Bool { sections.contains { $0.lines.contains { $0[0] == "stats" } } }
+
+  func addTools() {
+    var section: Mapping = Mapping([
+      "sockets": RuntimeSockets(global: global).translate(), "statistics_port": statisticsPort.map(YAML.number),
+    ])
+    if !section.isEmpty { section["names"] = names.value }
+    draft.others["haproxy"] = section.value
+  }
+
+  /// `kind` is a key of `haproxy.names`.
+  func noteName(_ name: String, of kind: String, formerly former: String) {
+    guard name.parts("/").last != former, former.isPlainASCII, !former.contains(" "), (1...255).contains(former.count)
+    else { return }
+    var known: Mapping = names[kind]?.mapping ?? Mapping()
+    known[name] = .text(former)
+    names[kind] = known.value
   }
 
   private func mayGuardMetrics(_ line: Directive, in proxy: Section) -> Bool {
@@ -34,44 +72,22 @@ extension HAProxyTranslator {
 
   func addAPI(_ proxies: [Section]) {
     let lines = proxies.flatMap(\.lines)
-    guard lines.contains(where: \.showsStatistics) else { return }
-    let servers = lines.all("server")
-    let addresses = servers.map { $0[2] } + lines.all("server-template").map { $0[3] }
-    let taken = Set(addresses.compactMap { SocketAddress($0)?.port.port })
-    let port = (Self.usualAPIPort...65_535).first { !taken.contains($0) && !draft.isBound($0) } ?? Self.usualAPIPort
-    let isExported = lines.contains { $0[2] == "prometheus-exporter" }
+    guard lines.contains(where: \.exportsMetrics) else { return }
+    let port: Int = freePort(from: Self.usualAPIPort)
     let isGuarded = proxies.contains { proxy in proxy.lines.contains { mayGuardMetrics($0, in: proxy) } }
     draft.others["api"] = .of([
       "listen": .text("127.0.0.1:\(port)"), "token": .text("file:" + Translation.tokenFile),
-      "metrics": isExported && !isGuarded ? nil : "token",
+      "metrics": isGuarded ? "token" : nil,
     ])
-    for line in lines where line.showsStatistics {
-      let replacement =
-        line[0] == "stats"
-        ? "Afloat's dashboard replaces this page, only at http://127.0.0.1:\(port), with a token instead of passwords. "
-        : "Prometheus must now scrape http://127.0.0.1:\(port)/metrics\(isGuarded ? " with the token" : ""), "
-          + "and the metrics have other names. "
-      line.note(.changed, replacement + "For access from other hosts, change `api.listen` and set `api.tls`.")
-    }
-    for frontend in proxies where statisticsFrontends.contains(where: { $0 === frontend.head }) {
-      let binds = frontend.lines.all("bind").flatMap { $0[1].parts(",") }.compactMap(SocketAddress.init)
-      for server in servers {
-        guard let target = SocketAddress(server[2]),
-          binds.contains(where: {
-            $0.port == target.port && target.host.isOne(of: "\($0.host) 127.0.0.1 ::1 localhost")
-          })
-        else { continue }
-        server.note(
-          .incomplete,
-          "This server was HAProxy's own statistics page, so its requests now fail. "
-            + "Remove its pool and routes, and use the dashboard."
-        )
-      }
+    for line in lines where line.exportsMetrics {
+      line.note(
+        .incomplete,
+        "Prometheus must now scrape http://127.0.0.1:\(port)/metrics\(isGuarded ? " with the token" : ""), "
+          + "and the metrics have other names. For access from other hosts, change `api.listen` and set `api.tls`.")
     }
   }
 }
 
 extension Directive {
-  /// For a line of a proxy.
-  var showsStatistics: Bool { self[0] == "stats" || self[1] == "use-service" && self[2] == "prometheus-exporter" }
+  var exportsMetrics: Bool { self[1] == "use-service" && self[2] == "prometheus-exporter" }
 }

@@ -12,11 +12,16 @@ final class HAProxyTranslator {
   let variables: Set<String>
   /// By pool: the interceptions of each route that leads there.
   var interceptions: [String: [[Interception]]] = [:]
-  /// The heads of the frontends that the API replaces.
+  /// The heads of the frontends that serve only statistics or metrics. They have no say in the access log.
   var statisticsFrontends: [Directive] = []
+  var statisticsPort: Int?
+  /// `haproxy.names`.
+  var names: Mapping = Mapping()
   /// Values of `isHTTP` whose general differences are in the report.
   var notedModes: Set<Bool> = []
   var nameServers = NameServers()
+  /// By the head of each frontend.
+  var listeners: [ObjectIdentifier: [String]] = [:]
 
   init(sections: [Section], draft: Draft) {
     self.sections = sections
@@ -44,6 +49,7 @@ final class HAProxyTranslator {
     let rules = RuleBook(self)
     for frontend in proxies where frontend.isFrontend { addListeners(frontend, rules) }
     addAPI(proxies)
+    addTools()
     finishErrorPages(proxies)
     noteIdlePersistence(proxies)
     noteCredentials(proxies)

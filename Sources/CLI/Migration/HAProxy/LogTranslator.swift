@@ -6,6 +6,11 @@ struct LogTranslator {
   private static let httpFormat =
     "%ci:%cp [%tr] %ft %b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST %B %CC %CS %tsc %ac/%fc/%bc/%sc/%rc %sq/%bq %hr %hs %{+Q}r"
   private static let tcpFormat = "%ci:%cp [%t] %ft %b/%s %Tw/%Tc/%Tt %B %ts %ac/%fc/%bc/%sc/%rc %sq/%bq"
+  private static let facilities: String =
+    "kern user mail daemon auth syslog lpr news uucp cron auth2 ftp ntp audit alert cron2 "
+    + "local0 local1 local2 local3 local4 local5 local6 local7"
+  /// Afloat's limit, for all listeners together.
+  private static let maximumCaptures: Int = 64
   private static let aliases = [
     "%t": "{time_local}", "%tr": "{time_local}", "%T": "{time_local}", "%Tl": "{time_local}", "%trg": "{time_local}",
     "%trl": "{time_local}", "%f": "{listener}", "%ft": "{listener}", "fe_name": "{listener}", "%TR": "{head_ms}",
@@ -22,27 +27,88 @@ struct LogTranslator {
       _ = section.option(among: "httplog tcplog httpslog")
       for line in section.lines.all("log", "global") { line.take() }
     }
+    let logging = frontends.filter { !targets(of: $0).isEmpty }
+    let (lines, captured): ([Directive], YAML?) = (logging.flatMap(targets), captures(logging))
     for captures in frontends.map(Captures.init) {
-      for slot in captures.request + captures.response where slot.expression != nil {
+      for slot in captures.request + captures.response where slot.expression != nil && !slot.line.isTaken {
         slot.line.note(.changed, "Rules and log formats that read this capture get a placeholder, which ignores `len`.")
       }
     }
-    let logging = frontends.filter { !targets(of: $0).isEmpty }
-    guard let line = logging.flatMap(targets).first(where: { Self.target($0[1]) != nil }),
-      let target = Self.target(line.take()[1])
-    else { return nil }
-    if target != "stdout" {
+    for line in translator.sections.flatMap({ $0.lines.all("log") }) where !Self.takesRequests(line) {
       line.note(
         .changed,
-        "This target becomes `log.access.to`. All listeners now log to it, always with the tag afloat and priority local0.info."
+        "Messages about servers and processes now go to the agent's journal and `afloat events`, in other words.")
+    }
+    let chosen: Directive? = lines.first { Self.target($0[1]) != nil }
+    for line in lines {
+      if line.take().words == chosen?.words { continue }
+      line.note(
+        .incomplete,
+        "This target gets no more requests: `log.access.to` is one file, syslog server or stdout. Let syslog forward them."
       )
     }
-    return .of(["to": .text(target), "format": format(logging) ?? "hap", "only": filter(logging)])
+    guard let line: Directive = chosen, let target = Self.target(line[1]) else { return nil }
+    var access: Mapping = Mapping([
+      "to": .text(target), "format": captured == nil ? format(logging) ?? "hap" : "hap", "capture": captured,
+      "only": filter(logging),
+    ])
+    if target != "stdout" { access.merge(header(line, logging)) }
+    return access.value
+  }
+
+  private func header(_ line: Directive, _ frontends: [Section]) -> Mapping {
+    if let format: String = line.words.value(after: "format"), !format.isOne(of: "local rfc3164") {
+      line.note(
+        .incomplete,
+        "Lines now have the syslog header of RFC 3164, not \(format). Make sure that the receiver accepts it.")
+    }
+    let common: Directive? = translator.global.take("log-tag")
+    let tags: [Directive?] = frontends.map { $0.lines.take("log-tag") ?? common }
+    let wish: String = tags[0]?[1] ?? "haproxy"
+    let tag: String =
+      wish.isMade(of: "._-") && wish.count <= 32 && wish.prefix(1).allSatisfy({ $0.isLetter || $0.isNumber })
+      ? wish : "haproxy"
+    for other in tags where other?[1] ?? "haproxy" != tag {
+      (other ?? tags[0])?.note(
+        .incomplete, "All listeners now log with the tag \(tag), from `log.access.tag`. Adapt your syslog rules.")
+    }
+    let facility: String? = line.words(from: 2).first { $0.isOne(of: Self.facilities) }
+    return Mapping(["tag": .text(tag), "facility": facility == "local0" ? nil : facility.map(YAML.word)])
+  }
+
+  /// `log.access.capture`. Nil unless all frontends have HAProxy's own formats, and capture only headers.
+  private func captures(_ frontends: [Section]) -> YAML? {
+    var (all, lines): (Mapping, [Directive]) = (Mapping(), [])
+    for frontend in frontends {
+      let choice: Directive? = Self.formatLines(of: frontend).last
+      if choice?[0] == "log-format" || choice?[2] == "clf" { return nil }
+      guard frontend.isHTTP, choice != nil, choice?[1] != "tcplog" else { continue }
+      let captures: Captures = Captures(frontend)
+      guard let request: Mapping = Captures.lengths(captures.request),
+        let response: Mapping = Captures.lengths(captures.response)
+      else { return nil }
+      for listener in translator.listeners[ObjectIdentifier(frontend.head)] ?? [] {
+        all[listener] = .of(["request": request.value, "response": response.value])
+        lines += (captures.request + captures.response).map(\.line)
+      }
+    }
+    guard (1...Self.maximumCaptures).contains(lines.count) else { return nil }
+    for line in lines + frontends.flatMap(Self.formatLines) { line.take() }
+    return all.value
+  }
+
+  private static func formatLines(of frontend: Section) -> [Directive] {
+    frontend.lines.filter { $0[0] == "log-format" || $0[0] == "option" && $0[1].isOne(of: "httplog tcplog httpslog") }
   }
 
   private func targets(of frontend: Section) -> [Directive] {
-    frontend.logLines.flatMap { $0[1] == "global" ? translator.global.all("log") : [$0] }
-      .filter { !$0.words(from: 3).contains { $0.isOne(of: "notice warning err crit alert emerg") } }
+    frontend.logLines.flatMap { $0[1] == "global" ? translator.global.all("log") : [$0] }.filter(Self.takesRequests)
+  }
+
+  /// The word behind the facility is the most verbose level.
+  private static func takesRequests(_ line: Directive) -> Bool {
+    line.words(from: 2).drop { !$0.isOne(of: facilities) }.dropFirst().first?.isOne(
+      of: "notice warning err crit alert emerg") != true
   }
 
   private static func target(_ text: String) -> String? {
@@ -78,10 +144,7 @@ struct LogTranslator {
 
   private func customFormat(of frontend: Section) -> (line: Directive, template: Template)? {
     let captures = Captures(frontend)
-    let choices = frontend.lines.filter {
-      $0[0] == "log-format" || $0[0] == "option" && $0[1].isOne(of: "httplog tcplog httpslog")
-    }
-    guard let choice = choices.map({ $0.take() }).last else { return nil }
+    guard let choice = Self.formatLines(of: frontend).map({ $0.take() }).last else { return nil }
     if choice.words == ["option", "httplog", "clf"] {
       choice.note(
         .incomplete, "The log no longer has the CLF layout. `log.access.format: combined` starts with the same fields.")
@@ -112,7 +175,7 @@ struct LogTranslator {
       )
     }
     line.note(
-      .changed,
+      template.text.contains("_ms}") || template.text.contains("{time_local}") ? .incomplete : .changed,
       "The log format becomes a template. Dates now have a time zone and no milliseconds, durations have decimals, "
         + "and missing values are -. Check the programs that read the log.")
     return (line, template)

@@ -1,4 +1,4 @@
-// Tracked scripts, processes and interfaces become `requires` of a VIP, and notify scripts its `on_change`.
+// Tracked scripts, processes and interfaces become `requires` of a VIP.
 
 struct Tracking {
   let node: [Directive]
@@ -50,7 +50,8 @@ struct Tracking {
         "This check tests whether HAProxy is running. The VIP now requires Afloat's balancer to be running instead.")
     case .statistics:
       definition.noteBlock(
-        .incomplete, "This polls HAProxy's statistics, which are gone once HAProxy stops, so it is left out. \(remedy)")
+        .incomplete,
+        "This check polls HAProxy's statistics, of which Afloat has only a part, so it is left out. \(remedy)")
     case .unclear:
       definition.noteBlock(
         .incomplete, "This check mentions HAProxy and may fail once HAProxy is stopped, so it is left out. \(remedy)")
@@ -58,7 +59,7 @@ struct Tracking {
     return true
   }
 
-  private func concernsHAProxy(_ line: Directive) -> Bool { replacesHAProxy && mentions("haproxy", line) }
+  func concernsHAProxy(_ line: Directive) -> Bool { replacesHAProxy && mentions("haproxy", line) }
 
   /// Looks at a command, and into its shell scripts.
   private func mentions(_ name: String, _ line: Directive) -> Bool {
@@ -110,11 +111,18 @@ struct Tracking {
         "This script stops keepalived to release the VIP, which has no effect on Afloat. "
           + "Change the script to exit with status 1 instead.")
     }
+    if writesSystemFiles(line) {
+      line.note(
+        .incomplete,
+        "This check writes to /etc, /usr or a home directory, which are read-only for checks. "
+          + "Write to /run or /var instead, or add ReadWritePaths= with `systemctl edit afloat`.")
+    }
+    noteDifferences(in: line)
     return script
   }
 
   /// The agent runs scripts as root, so a script of another user drops to that user first.
-  private func run(_ command: String, as own: [String]) -> String {
+  func run(_ command: String, as own: [String]) -> String {
     var account = own.isEmpty ? node.inside("global_defs").take("script_user")?.words(from: 1) ?? [] : own
     if account.isEmpty, draft.surroundings.read("/etc/passwd")?.contains("\nkeepalived_script:") == true {
       account = ["keepalived_script"]
@@ -124,35 +132,29 @@ struct Tracking {
     return "setpriv --reuid \(user) --regid \(group) --clear-groups sh -c \(command.quotedForShell)"
   }
 
-  func hook(named name: String) -> YAML? {
-    var cases: [String] = []
-    for (event, state) in [("gained", "MASTER"), ("lost", "BACKUP"), ("failed", "FAULT")] {
-      var commands: [String] = []
-      for block in blocks {
-        for line in ["notify_\(state.lowercased())", "notify"].compactMap({ block.children.take($0) }) {
-          if concernsHAProxy(line) {
-            line.note(
-              .incomplete,
-              "This script is left out, because it may start HAProxy on ports that Afloat now uses. "
-                + "Move its other commands to the VIP's `on_change` script."
-            )
-            continue
-          }
-          line.note(
-            .changed,
-            "The VIP's `on_change` hook now runs this script when the VIP is gained (MASTER), "
-              + "lost (BACKUP) or cannot be added (FAULT)."
-              + (line[0] == "notify"
-                ? " Stopping keepalived runs the script with STOP, so `afloat adopt keepalived` needs --force." : "")
-          )
-          let priority = block.children.all("priority").last?[1] ?? "0"
-          let arguments = [block[0] == "vrrp_instance" ? "INSTANCE" : "GROUP", block[1], state, priority]
-          let words = [line[1]] + (line[0] == "notify" ? arguments.map(\.quotedForShell) : [])
-          commands.append("    " + run(words.joined(separator: " "), as: line.words(from: 2)))
-        }
-      }
-      if !commands.isEmpty { cases += ["  \(event))"] + commands + ["    ;;"] }
+  /// For the line of a check or of a notify script.
+  func noteDifferences(in line: Directive) {
+    if let path: String = line[1].fields.first, path.hasPrefix("/"), let text: String = draft.read(path, for: line),
+      !text.hasPrefix("#!"), !text.contains("\0")
+    {
+      line.note(.changed, "This script has no #! line, so keepalived may never have run it. Afloat runs it by /bin/sh.")
     }
-    return cases.isEmpty ? nil : draft.script("\(name)-changed", [#"case "$AFLOAT_EVENT" in"#] + cases + ["esac"])
+    for vmac in blocks.flatMap(\.children).all("use_vmac")
+    where mentions(vmac.words[at: 1]?.lowercased() ?? "vrrp.", line) {
+      line.note(
+        .incomplete,
+        "This script names the interface of `use_vmac`, which no longer exists. Use the VIP's own interface.")
+    }
+  }
+
+  /// Looks for redirections and a few commands, so it can miss a write.
+  private func writesSystemFiles(_ line: Directive) -> Bool {
+    ([line.words(from: 1).joined(separator: " ")] + scriptLines(line)).contains { text in
+      let words: [String] = text.filter { !"\"'".contains($0) }.replacing(">", with: " > ").fields
+      return zip(words, words.dropFirst()).contains {
+        $0.isOne(of: "> touch tee -a rm -f mkdir -p") && $1.isReadOnlyForAgent
+          && !words.contains { $0.isOne(of: "test [ [[") }
+      }
+    }
   }
 }

@@ -12,7 +12,7 @@ struct VRRPTranslator {
   let replacesHAProxy: Bool
   let draft: Draft
 
-  private typealias Address = (prefix: AddressPrefix, interface: String)
+  private typealias Address = (prefix: AddressPrefix, interface: String, label: String?)
 
   func translate() {
     for node in nodes { node.take("global_defs") }
@@ -27,7 +27,7 @@ struct VRRPTranslator {
     draft.cluster = Mapping([
       "name": .text("vrrp-\(Int(first.children.take("virtual_router_id")?[1] ?? "") ?? 0)"),
       "interface": .text(interface(of: first)), "key": "file:cluster.key", "transport": isUnicast ? "unicast" : nil,
-      "members": members.value,
+      "members": members.value, "apply": "yes",
     ])
     addAdoption(noting: first)
     addMail()
@@ -38,7 +38,8 @@ struct VRRPTranslator {
         if new.isEmpty {
           for block in [head] + group { compare(block) }
         } else {
-          addVIPs(head, group, new, in: node, order: order(group[0], members.entries.map(\.key), owners))
+          addVIPs(
+            head, group, new, in: node, order: order(group[0], members.entries.map(\.key), owners), owners: owners)
         }
       }
     }
@@ -80,10 +81,9 @@ struct VRRPTranslator {
 
   /// All members share one file, so a peer's lines count only where they repeat those of the first node.
   private func compare(_ block: Directive) {
-    func content(_ line: Directive) -> [String] { line.words + line.children.flatMap(content) }
-    let known = nodes[0].all(block[0]).filter { $0 !== block }.flatMap(\.children).map(content)
+    let known = nodes[0].all(block[0]).filter { $0 !== block }.flatMap(\.children).map(\.content)
     for line in block.take().children {
-      if known.contains(content(line)) {
+      if known.contains(line.content) {
         line.takeBlock()
       } else if !line.isTaken || line[0] == "interface" {
         line.noteBlock(
@@ -125,12 +125,14 @@ struct VRRPTranslator {
         return nil
       }
       let device = line.words.value(after: "dev")
-      if line.words.count > (device == nil ? 1 : 3) {
-        line.note(
-          .changed,
-          "Only the address and its interface (`dev`) are imported. The other options on this line are ignored.")
+      let label: String? = line.words.value(after: "label").flatMap {
+        prefix.address.family == .v4 && $0.isMade(of: ":._-") && $0.count <= 15 ? $0 : nil
       }
-      return (prefix, device ?? interface(of: instance))
+      if line.words.count > 1 + 2 * [device, label].count(where: { $0 != nil }) {
+        line.note(
+          .changed, "Only the address, `dev` and `label` are imported. The other options on this line are ignored.")
+      }
+      return (prefix, device ?? interface(of: instance), label)
     }
   }
 
@@ -200,7 +202,8 @@ struct VRRPTranslator {
   }
 
   private func addVIPs(
-    _ head: Directive, _ group: [Directive], _ addresses: [Address], in node: [Directive], order: Mapping
+    _ head: Directive, _ group: [Directive], _ addresses: [Address], in node: [Directive], order: Mapping,
+    owners: [String?]
   ) {
     let blocks = (head === group[0] ? group : [head] + group).map { $0.take() }
     for line in group.dropFirst().flatMap(\.children) where line[0].isOne(of: "state priority nopreempt preempt_delay")
@@ -220,13 +223,20 @@ struct VRRPTranslator {
       )
     }
     let tracking = Tracking(node: node, blocks: blocks, replacesHAProxy: replacesHAProxy, draft: draft)
-    let requires = tracking.requirements(interfaces: interfaces.count > 1 ? interfaces : [])
+    let notify: NotifyScripts = NotifyScripts(
+      tracking: tracking, peers: zip(owners, nodes).compactMap { owner, file in owner.map { ($0, file) } })
+    // keepalived also enters FAULT when the instance's own link fails.
+    let requires = tracking.requirements(interfaces: interfaces.count > 1 || notify.reportsFaults ? interfaces : [])
     for (index, part) in parts.enumerated() {
-      var vip = Mapping(["addresses": .list(part.map { .text($0.prefix.description) })], comment: head.origin)
+      let items: [YAML] = part.map { one in
+        one.label.flatMap { .of(["address": .text(one.prefix.description), "label": .text($0)]) }
+          ?? .text(one.prefix.description)
+      }
+      var vip = Mapping(["addresses": .list(items)], comment: head.origin)
       if draft.cluster["interface"] != .text(part[0].interface) { vip["interface"] = .text(part[0].interface) }
       vip.merge(order)
       vip["requires"] = requires
-      if index == 0 { vip["on_change"] = tracking.hook(named: head[1]) }
+      if index == 0 { vip["on_change"] = notify.hook(named: head[1]) }
       draft.vips.add(head[1], .map(vip))
     }
   }

@@ -8,7 +8,7 @@ struct VirtualServers {
   let draft: Draft
 
   func translate() {
-    var seen: Set<[String]> = []
+    var seen: [[String]: [String]] = [:]
     for block in blocks.all("virtual_server") {
       let transport = block.children.take("protocol")?[1].uppercased() ?? "TCP"
       guard transport.isOne(of: "TCP UDP") else {
@@ -19,10 +19,17 @@ struct VirtualServers {
         )
         continue
       }
-      if seen.insert(block.words + [transport]).inserted {
+      switch seen[block.words + [transport]] {
+      case nil:
+        seen[block.words + [transport]] = block.content
         add(block, isUDP: transport == "UDP")
-      } else {
+      case block.content?:
         block.noteBlock(.needless, "This block is left out, because it duplicates an earlier virtual_server block.")
+      default:
+        block.noteBlock(
+          .incomplete,
+          "This block is left out, but it differs from the earlier one for its address, which now applies on all nodes. "
+            + "If each node balanced only to itself, remove the listener, and let the VIP require the server's port.")
       }
     }
   }

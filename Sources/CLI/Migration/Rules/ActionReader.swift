@@ -37,7 +37,7 @@ struct ActionReader {
         "Matching requests are now refused: a route can select a pool, but not a single server. "
           + "Give this server a backend of its own.")
     case "monitor-uri": return .answer(errorPage(200))
-    case "stats": return .answer(Self.respond(404))
+    case "stats": return modern(Array(rest.dropFirst()))
     case "block": return .deny(errorPage(403))
     case "redirect": return redirect(rest)
     case "tcp-request", "tcp-response": return modern(line[1] == "inspect-delay" ? rest : Array(rest.dropFirst()))

@@ -132,6 +132,9 @@ final class RouteCompiler {
     let bounds = reader.read()
     // The usual `accept` only ends the wait for a ClientHello, and skips nothing.
     if case .allow = rule.action, run.rules.first?.phase != rule.phase { return [] }
+    if case .statistics(_, let names) = rule.action, !names.isEmpty {
+      return names.map { (bounds.and(Bounds(.parameter($0), [.prefix("")])).surely, rule.action) }
+    }
     let certain: [Fork] = [(bounds.surely, rule.action)]
     let limits = reader.counters.isEmpty ? [] : limits(of: rule, reader)
     if let forks = rewriteForks(bounds, reader, within: run.match) { return forks + limits }
@@ -207,6 +210,9 @@ final class RouteCompiler {
         run.rules.removeAll { rule in pins.contains { $0 === rule.line } }
       }
       return true
+    case .statistics(let rules, _):
+      run.rules = rules[...]
+      return true
     case .deny(let answer), .answer(let answer): ending = (answer, rule.line.origin)
     case .redirect(let redirect): return try apply(response(to: redirect, rule, run.treatment), of: rule, to: &run)
     case .close(let advice):
@@ -266,7 +272,7 @@ final class RouteCompiler {
       }
       if treatment.view.signIn == nil { treatment.realm = realm }
       treatment.view.signIn = both
-    case .allow, .backend, .deny, .answer, .redirect, .close, .forward, .challenge, .firstOf:
+    case .allow, .backend, .deny, .answer, .redirect, .close, .forward, .challenge, .firstOf, .statistics:
       preconditionFailure("this action is no treatment")
     }
     return nil

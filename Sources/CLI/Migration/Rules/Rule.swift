@@ -46,6 +46,8 @@ struct Rule {
     /// `http-request auth`, which becomes `signIn` once its condition has named the users.
     case challenge(realm: String)
     case signIn(UserSet, realm: String)
+    /// The statistics page, with its own rules. Unless `parameters` is empty, the query must have one of them.
+    case statistics([Rule], parameters: [String])
     case canary(String, share: Double)
     /// Afloat cannot do this, and it may guard something. The text says why.
     case close(String)

@@ -11,6 +11,7 @@ final class RuleBook {
     if let rules = known[ObjectIdentifier(proxy.head)] { return rules }
     let isHTTP = proxy.isHTTP || leadsOnlyToHTTP(proxy)
     var found = proxy.lines.flatMap { self.rules(in: $0, of: proxy, isHTTP: isHTTP) }
+    if proxy.isHTTP, let page: StatisticsPage = StatisticsPage(proxy) { found.append(page.rule(translator)) }
     if proxy.isFrontend, let line = proxy.lines.take("default_backend") ?? (proxy.isBackend ? proxy.head : nil) {
       found.append(Rule(line: line, proxy: proxy, phase: .fallback, action: .backend(line[1])))
     }
@@ -83,7 +84,7 @@ final class RuleBook {
     let words = Array(line.words.prefix { $0 != "if" && $0 != "unless" })
     var condition = line.words(from: words.count)
     guard isHTTP || line[0].hasPrefix("tcp-") || line[0].hasPrefix("use") else {
-      if phase != .statistics, proxy.head.children.contains(where: { $0 === line }) {
+      if proxy.head.children.contains(where: { $0 === line }) {
         line.note(.needless, "This HTTP rule is left out. In mode tcp, it had no effect in HAProxy either.")
       }
       return []
@@ -93,7 +94,6 @@ final class RuleBook {
       return [Rule(line: line, proxy: proxy, phase: phase, action: .intercept(interception))]
     }
     if phase == .monitor { condition = ["if", "{", "path", line[1], "}"] }
-    if phase == .statistics { condition = ["if", "{", "path_beg", line[2], "}"] }
     let reader = ActionReader(line: line, proxy: proxy, isOfResponse: phase == .response, translator: translator)
     return reader.action(words).map { [Rule(line: line, proxy: proxy, phase: phase, condition: condition, action: $0)] }
       ?? []
@@ -105,7 +105,6 @@ final class RuleBook {
     case "monitor-uri": .monitor
     case "block": .block
     case "http-request": .request
-    case "stats" where line[1] == "uri" && !line[2].contains("?"): .statistics
     case "redirect", "use-server": .redirect
     case "use_backend": .switching
     case "http-response", "http-after-response", "tcp-response": .response

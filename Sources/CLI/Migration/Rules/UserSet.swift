@@ -7,6 +7,8 @@ struct UserSet: Hashable {
   private static let longestField = 255
 
   let list: String
+  /// For the comment in the file.
+  let origin: String
   private(set) var groups: [String]
   /// Lines of the file.
   private(set) var entries: [String] = []
@@ -16,7 +18,7 @@ struct UserSet: Hashable {
     guard test.sample.name == (test.values.isEmpty ? "http_auth" : "http_auth_group"), test.method == "str",
       let section = sections.first(where: { $0.kind == "userlist" && $0.name == test.sample.argument })
     else { return nil }
-    (list, groups) = (section.name, test.values)
+    (list, origin, groups) = (section.name, "the userlist \(section.name)", test.values)
     section.head.takeBlock()
     let members = section.lines.all("group").filter { test.values.contains($0[1]) && $0[2] == "users" }.flatMap {
       $0[3].parts(",")
@@ -26,17 +28,29 @@ struct UserSet: Hashable {
       let options = user.words(from: 2).chunks(of: 2).filter { $0.count == 2 }
       let own = options.last { $0[0] == "groups" }?[1].parts(",") ?? []
       guard groups.isEmpty || members.contains(user[1]) || own.contains(where: test.values.contains) else { continue }
-      if let hash = options.last(where: { $0[0].hasSuffix("password") }).flatMap(Self.hash), Self.isField(hash),
-        Self.isField(user[1]), !user[1].contains(":"), !user[1].hasPrefix("#")
-      {
-        entries.append("\(user[1]):\(hash)\n")
-      } else {
-        user.note(
-          .closed,
-          "This user can no longer sign in: the name or password does not fit an htpasswd file. Add the user with `htpasswd -B`."
-        )
-      }
+      add(user[1], hash: options.last(where: { $0[0].hasSuffix("password") }).flatMap(Self.hash), from: user)
     }
+  }
+
+  /// From lines of `stats auth USER:PASSWORD`.
+  init(statistics lines: [Directive]) {
+    (list, origin, groups) = ("statistics", "stats auth", [])
+    var seen: Set<String> = []
+    for line in lines {
+      let name: String = line.take()[2].parts(":")[0]
+      guard seen.insert(name).inserted else { continue }
+      add(name, hash: Self.hash(["insecure-password", String(line[2].dropFirst(name.count + 1))]), from: line)
+    }
+  }
+
+  private mutating func add(_ name: String, hash: String?, from line: Directive) {
+    guard let hash, Self.isField(hash), Self.isField(name), !name.contains(":"), !name.hasPrefix("#") else {
+      return line.note(
+        .closed,
+        "This user can no longer sign in: the name or password does not fit an htpasswd file. Add the user with `htpasswd -B`."
+      )
+    }
+    entries.append("\(name):\(hash)\n")
   }
 
   private static func isField(_ text: String) -> Bool {

@@ -157,7 +157,10 @@ struct AdoptionHost {
       $0.interface != AddressBridge.loopback && all.contains($0.prefix.address)
     }
     for address in present where !has(wanted, address) { try netlink.remove(address) }
-    for address in wanted where !has(present, address) { try netlink.add(address, lifetime: Self.addressLifetime) }
+    for address in wanted where !has(present, address) {
+      let label: String? = own.lazy.compactMap { $0.label(of: address.prefix.address) }.first
+      try netlink.add(address, lifetime: Self.addressLifetime, label: label)
+    }
   }
 
   /// By VIP.

@@ -142,7 +142,11 @@ package struct AlertSurvey {
     if lacksBalancer { return [.unknown(.serverDown)] }
     let drained = Set(status.drains.map(\.node))
     return usedPools.flatMap { pool in
-      var facts = pool.servers.filter { $0.state != .up && $0.state != .backup }.map { server -> Fact in
+      let isAsExpected: Bool = pool.failedServers.isEmpty
+      let absent: [APIServer] = pool.servers.filter {
+        $0.state != .up && $0.state != .backup && !($0.state == .down && isAsExpected)
+      }
+      var facts = absent.map { server -> Fact in
         let name = "\(pool.name)/\(server.name)"
         guard server.state == .down, !drained.contains(server.member ?? "") else { return .unknown(.serverDown, name) }
         return Fact(

@@ -18,14 +18,18 @@ package enum ServicesFeature: Feature {
         if !answer.reason.isEmpty { context.logger.warning("\(answer.reason)") }
       }
       guard let cluster = context.cluster else { return [ServiceRoutes(coordinator: nil, board: context.board)] }
+      let promotions: PendingPromotions = PendingPromotions()
       let coordinator = ServiceCoordinator(cluster, directory: context.stateDirectory) { service, members in
         LoggedHooks(
-          service: service.name, hooks: try service.kind.traits.makeHooks(service, members, context),
+          service: service.name,
+          hooks: OpenReplicaHooks(
+            name: service.name, hooks: try service.kind.traits.makeHooks(service, members, context),
+            promotions: promotions, context: context),
           logger: context.logger)
       }
       return [
         FormerReplica(coordinator: coordinator, context: context), coordinator,
-        PasswordController(coordinator: coordinator),
+        PasswordController(coordinator: coordinator), HealthPorts(coordinator: coordinator, promotions: promotions),
         ServiceRoutes(coordinator: coordinator, board: context.board),
       ]
     }

@@ -15,8 +15,9 @@ final class AccessLog: Sendable {
   private static let gathering = TimeSpan.milliseconds(4)
   /// A wake-up that was missed costs this much.
   private static let idling = TimeSpan.milliseconds(200)
-  /// local0.info, as HAProxy's.
-  private static let syslogPriority = 134
+  /// local0 and info, as HAProxy's.
+  private static let usualFacility: Int = 16
+  private static let syslogLevel: Int = 6
 
   /// Where lines go.
   private enum Sink {
@@ -26,8 +27,8 @@ final class AccessLog: Sendable {
   }
 
   private struct State {
-    var format = AccessLogConfiguration.Format.combined
-    var template: String?
+    /// The last one, since its lines may still be under way when the log is switched off.
+    var settings: AccessLogConfiguration = AccessLogConfiguration(target: .standardOutput)
     var target: AccessLogConfiguration.Target?
     /// A descriptor that has come and is not used yet; ours.
     var incoming: Int32 = -1
@@ -80,7 +81,7 @@ final class AccessLog: Sendable {
   func configure(_ configuration: AccessLogConfiguration?, pools: [Int32: [Int32]], listenerCount: Int) {
     let starts = state.withLock { state in
       state.target = configuration?.target
-      if let configuration { (state.format, state.template) = (configuration.format, configuration.template) }
+      if let configuration { state.settings = configuration }
       if configuration == nil { state.failure = nil }
       state.pools = pools
       state.listenerCount = listenerCount
@@ -154,6 +155,7 @@ final class AccessLog: Sendable {
   private struct Writer: ~Copyable {
     private let log: AccessLog
     private var sink = Sink.nowhere
+    private var settings: AccessLogConfiguration = AccessLogConfiguration(target: .standardOutput)
     private var line = LogLine(.combined)
     private var buffer = LogBuffer(capacity: 2 * AccessLog.batchByteCount)
     private var lineCount: UInt64 = 0
@@ -169,12 +171,16 @@ final class AccessLog: Sendable {
 
     /// Whether there was anything to be written.
     mutating func turn() -> Bool {
-      let (target, format, template, incoming) = log.state.withLock { state in
+      let (target, wanted, incoming) = log.state.withLock { state in
         defer { state.incoming = -1 }
-        if state.format == .hap { pools = state.pools }
-        return (state.target, state.format, state.template, state.incoming)
+        if state.settings.format == .hap { pools = state.pools }
+        return (state.target, state.settings, state.incoming)
       }
-      if format != line.format || template != line.template?.text { line = LogLine(format, template: template) }
+      if wanted != settings {
+        (settings, headerSecond) = (wanted, -1)
+        line = LogLine(wanted.format, template: wanted.template, captures: wanted.capture ?? [])
+      }
+      let format: AccessLogConfiguration.Format = settings.format
       adopt(target, incoming)
       if case .nowhere = sink, target != nil { return false }
       line.unixOffset = Clock.unixNanoseconds - Clock.monotonic.nanoseconds
@@ -263,10 +269,12 @@ final class AccessLog: Sendable {
         headerSecond = second
         let time = LocalTime(unixSecond: second)
         func two(_ value: Int32, _ pad: String) -> String { (value < 10 ? pad : "") + "\(value)" }
+        let priority: Int = 8 * (settings.facility ?? AccessLog.usualFacility) + AccessLog.syslogLevel
         header = Array(
-          ("<\(AccessLog.syslogPriority)>\(LogLine.month(time.month)) \(two(time.day, " ")) "
+          ("<\(priority)>\(LogLine.month(time.month)) \(two(time.day, " ")) "
             + "\(two(time.hour, "0")):\(two(time.minute, "0")):\(two(time.second, "0")) "
-            + (remote == nil ? "" : "\(Host.name) ") + "afloat-balancer[\(LogTarget.processID)]: ").utf8)
+            + (remote == nil ? "" : "\(Host.name) ") + "\(settings.tag ?? "afloat-balancer")[\(LogTarget.processID)]: ")
+            .utf8)
       }
       buffer.makeRoom(header.count)
       for byte in header { buffer.append(byte) }

@@ -116,9 +116,12 @@ struct LogBuffer: ~Copyable {
 
   /// As HAProxy does: what is not printable ASCII, quotes and `#` as `#22`; and backslashes, which it leaves: for others they
   /// would take the quote behind them away.
-  mutating func append(marked text: Text) {
+  mutating func append(marked text: Text, isCaptured: Bool = false) {
     for byte in text {
-      if byte >= 32 && byte < 127 && byte != 34 && byte != 35 && byte != 92 {
+      // Among captured headers, { | } are separators.
+      if byte >= 32 && byte < 127 && byte != 34 && byte != 35 && byte != 92
+        && !(isCaptured && byte >= 123 && byte <= 125)
+      {
         append(byte)
       } else {
         append(35)

@@ -19,15 +19,19 @@ struct LogLoads {
 struct LogLine {
   let format: AccessLogConfiguration.Format
   let template: LogTemplate?
+  private let captures: [AccessLogConfiguration.Capture]
   /// Of the wall clock to the monotonic one, in nanoseconds.
   var unixOffset: Int64 = 0
   private var second: Int64 = .min
   private var local = LocalTime()
   private var universal = LocalTime()
 
-  init(_ format: AccessLogConfiguration.Format, template: String? = nil) {
+  init(
+    _ format: AccessLogConfiguration.Format, template: String? = nil, captures: [AccessLogConfiguration.Capture] = []
+  ) {
     self.format = format
     self.template = template.map(LogTemplate.init)
+    self.captures = captures
   }
 
   /// Appends one line with its end.
@@ -320,6 +324,7 @@ struct LogLine {
     buffer.append(47)
     buffer.append(decimal: Int64(loads.poolQueue))
     if !record.isHTTP { return }
+    template?.write(captures, texts, to: &buffer)
     buffer.append(" \"")
     if texts.line.isEmpty { buffer.append("<BADREQ>") } else { buffer.append(marked: texts.line) }
     buffer.append(34)

@@ -1,5 +1,6 @@
 // An operator's own format of the access log. A template that begins with a brace is JSON, and its values are escaped for that.
 
+internal import Control
 internal import HTTP1
 internal import Routing
 internal import Templates
@@ -8,13 +9,11 @@ final class LogTemplate {
   /// Of any value that is a number, an address, a time or an id, and the line's end.
   private static let largestPlainValue = 256
 
-  let text: String
   private let memory = RecordMemory()
   private let parts: [TemplatePart]
   private let isJSON: Bool
 
   init(_ text: String) {
-    self.text = text
     // The snapshot has been made of the same text.
     parts = (try? memory.template(text, for: .log)) ?? []
     isJSON = text.hasPrefix("{{")
@@ -59,6 +58,20 @@ final class LogTemplate {
       default: escape(SavedValues(texts.values)[part] ?? .empty, &buffer)
       }
     }
+  }
+
+  /// The format `hap` has one pair of braces for the request's captured headers, and one for the response's.
+  func write(_ captures: [AccessLogConfiguration.Capture], _ texts: LogTexts, to buffer: inout LogBuffer) {
+    buffer.makeRoom(
+      LogBuffer.largestEscape * (texts.line.count + captures.reduce(0) { $0 + $1.length + 1 }) + Self.largestPlainValue)
+    var open: Placeholder?
+    for (capture, part) in zip(captures, parts) where capture.listener.utf8.elementsEqual(texts.listener) {
+      buffer.append(open == nil ? " {" : open == part.placeholder ? "|" : "} {")
+      open = part.placeholder
+      let value: Text = SavedValues(texts.values)[part] ?? .empty
+      buffer.append(marked: Text(rebasing: value.prefix(capture.length)), isCaptured: true)
+    }
+    if open != nil { buffer.append("}") }
   }
 
   private var noNumber: StaticString { isJSON ? "null" : "-" }

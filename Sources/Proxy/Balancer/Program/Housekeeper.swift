@@ -232,6 +232,9 @@ struct Housekeeper: ~Copyable {
       post(.filtered(addresses))
     case .sendAway(let addresses): post(.sendAway(addresses))
     case .endKeepAlive(let addresses): post(.endKeepAlive(addresses))
+    case .resetTunnels(let pool, let server):
+      let slot: Int? = registry.servers.firstIndex { $0?.pool.name == pool && $0?.configuration.name == server }
+      if let slot { post(.resetTunnels(ServerSlot(slot))) }
     case .resume(let addresses):
       filterAskedFor = []
       filterInForce = []

@@ -1,9 +1,7 @@
 // Costly answers for callers without a token are made one at a time, with a rest after each. They share the agent's threads with
 // drains and services, and so get half a core at the most.
 
-internal import AgentKit
-
-actor Turnstile {
+package actor Turnstile {
   /// Further callers are refused.
   private static let maximumWaitingCount = 256
 
@@ -12,7 +10,9 @@ actor Turnstile {
   private var waiting: [CheckedContinuation<Void, Never>] = []
   private var restEnd = ContinuousClock.now
 
-  func pass<Value: Sendable>(_ work: @Sendable () async throws -> Value) async throws -> Value {
+  package init() {}
+
+  package func pass<Value: Sendable>(_ work: @Sendable () async throws -> Value) async throws -> Value {
     guard waiting.count < Self.maximumWaitingCount else {
       throw Refusal(.unavailable, "too many requests are waiting (try again, or send the API token)")
     }

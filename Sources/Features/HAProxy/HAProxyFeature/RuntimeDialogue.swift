@@ -1,0 +1,77 @@
+// Carries out the commands of one connection to the runtime socket. A change is the same as `afloat server`.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import RuntimeAPI
+
+struct RuntimeDialogue: Dialogue {
+  var session: RuntimeSession
+  let user: String?
+  let source: StatisticsSource
+  let shutdown: SessionShutdown
+  let agent: any RunningAgent
+
+  var timeout: TimeSpan { .seconds(Int64(session.timeoutSeconds)) }
+  var outlastsClient: Bool { session.isAdmin }
+  var isOver: Bool { session.isOver }
+
+  mutating func receive(_ bytes: [UInt8]?) { session.receive(bytes) }
+
+  mutating func respond() async -> String? {
+    switch session.next() {
+    case nil: return nil
+    case .write(let text): return text
+    case .ask(let command):
+      do { return RuntimeSession.framing(try await carryOut(command)) } catch {
+        return RuntimeSession.framing("\(error)")
+      }
+    }
+  }
+
+  private func carryOut(_ command: RuntimeCommand) async throws -> String {
+    switch command {
+    case .showStat(let filter): return try await source.read { StatisticsText.csv($0.rows.filter(filter.admits)) }
+    case .showInfo: return try await source.read { [source] in source.information($0) }
+    case .getWeight(let target):
+      let server: Proxies.Server = try await find(target)
+      return "\(server.figures.weight) (initial \(server.initialWeight))"
+    case .change(let target, let change): return try await carryOut(change, on: find(target))
+    case .prompt, .setTimeout, .quit, .invalid: preconditionFailure("the session responds to this command itself")
+    }
+  }
+
+  private func find(_ target: RuntimeCommand.Target) async throws -> Proxies.Server {
+    guard let servers: [Proxies.Server] = try await source.read({ $0.servers(of: target.backend) }) else {
+      throw Refusal(.notFound, "No such backend.")
+    }
+    guard let server = servers.first(where: { $0.name == target.server }) else {
+      throw Refusal(.notFound, "No such server.")
+    }
+    return server
+  }
+
+  private func carryOut(_ change: RuntimeCommand.Change, on server: Proxies.Server) async throws -> String {
+    let author: String = "\(user ?? "a user") (by HAProxy's socket)"
+    var request: APIServerRequest = APIServerRequest(pool: server.pool.name, server: server.figures.name, by: author)
+    switch change {
+    case .state(let state): request.state = ServerAdministration(rawValue: state.rawValue)
+    case .weight(let weight): request.weight = weight
+    case .percent(let percent): request.weight = min(server.initialWeight * percent / 100, RuntimeCommand.maximumWeight)
+    case .healthChecks(true), .agentChecks(false): return ""
+    case .healthChecks(false): return "Afloat keeps checking this server. To take it out, use 'disable server'."
+    case .agentChecks(true): return "Agent was not configured on this server, cannot enable."
+    case .endSessions:
+      return Self.lines(pending: await shutdown.reset(request.server, in: request.pool, by: author)).joined()
+    }
+    // An override would hide later changes of the file.
+    if request.weight == server.configured?.weight, request.weight != nil { request.weight = -1 }
+    let answer: APIServerAnswer = try await agent.setServer(request)
+    return ((answer.unwritten ?? []) + Self.lines(pending: answer.pending)).joined(separator: "\n")
+  }
+
+  private static func lines(pending members: [String]) -> [String] {
+    members.isEmpty ? [] : ["These members have not confirmed yet: \(members.joined(separator: ", "))."]
+  }
+}
