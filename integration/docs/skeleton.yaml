@@ -16,7 +16,7 @@ sites: {zone-a: 192.0.2.100, zone-b: 192.0.2.101}
 dns: {zone: ha.example.com, key: "file:cluster.key", names: {NAME: {}}}
 ---
 # Variants, for keys that need a neighbour or exclude one. Each value replaces the skeleton's at that path.
-log.access: [{to: stdout}]
+log.access: [{to: stdout}, {to: stdout, format: hap}]
 vips.NAME: [{addresses: [192.0.2.100/24], quorum: majority}]
 vips.NAME.requires: [[{script: /bin/true}], [{pool: NAME}]]
 dns.names.NAME.requires: [[{script: /bin/true}]]

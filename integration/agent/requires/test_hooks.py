@@ -8,13 +8,13 @@ from pathlib import Path
 from lab import Probe, wait_until
 
 
-def with_hook(stage, text, **options):
+def with_hook(stage, text, first_line="#!/bin/sh", **options):
     """A cluster whose nodes run a hook of their own; it writes into `changes` beside it."""
     cluster = stage.cluster(start=False, **options)
     for agent in cluster.agents:
         path = os.path.join(agent.directory, "hook")
         with open(path, "w", encoding="utf-8") as file:
-            file.write(f"#!/bin/sh\n{text.replace('@', agent.directory)}\n")
+            file.write(f"{first_line}\n{text.replace('@', agent.directory)}\n")
         os.chmod(path, 0o755)
         agent.write(cluster.configuration(vip_options={"on_change": path}))
     cluster.start()
@@ -89,3 +89,11 @@ def test_a_hook_that_hangs_delays_no_move(stage):
     assert time.monotonic() - began < 12
     with open(first.log, encoding="utf-8") as log:
         assert "hook (gained): it was killed because the agent is stopping" in log.read()
+
+
+def test_a_failed_hook_is_a_condition_until_a_reload(stage):
+    agent = with_hook(stage, "exit 7", first_line="# Such a file runs by /bin/sh.", nodes=1).agents[0]
+    wait_until(lambda: "(gained): exit status 7" in agent.afloat("status").stdout, 20, "the condition", every=0.3)
+    assert agent.afloat("status").returncode == 1
+    assert agent.afloat("reload").returncode == 0
+    wait_until(lambda: agent.afloat("status").returncode == 0, 20, "its end", every=0.3)

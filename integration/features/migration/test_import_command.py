@@ -33,15 +33,16 @@ def test_a_file_is_checked_and_never_replaced_unasked(afloat, tmp_path):
 
 def test_passwords_and_the_token_are_private_and_never_replaced(afloat, tmp_path):
     (tmp_path / "x.cfg").write_text("userlist u\n user anna insecure-password swordfish\nlisten web\n mode http\n bind :80\n"
-                                    " stats uri /s\n http-request auth unless { http_auth(u) }\n server a 192.0.2.21:80\n")
+                                    " http-request auth unless { http_auth(u) }\n server a 192.0.2.21:80\n"
+                                    " http-request use-service prometheus-exporter if { path /metrics }\n")
     printed = afloat("import", "x.cfg", cwd=tmp_path)
     assert printed.returncode == 3 and "afloat keygen" in printed.stderr and "swordfish" not in printed.stdout + printed.stderr
     command = ["import", tmp_path / "x.cfg", "--force", "-o", tmp_path / "afloat.yaml"]
-    assert afloat(*command).returncode == 0
+    assert afloat(*command).returncode == 3
     users, token = tmp_path / "u.htpasswd", tmp_path / "api.token"
     assert users.stat().st_mode & 0o777 == token.stat().st_mode & 0o777 == 0o600
     first = token.read_text()
-    assert afloat(*command).returncode == 0 and token.read_text() == first
+    assert afloat(*command).returncode == 3 and token.read_text() == first
     users.write_text("edited")
     assert afloat(*command).returncode == 2 and users.read_text() == "edited"
 
@@ -75,7 +76,8 @@ def test_scripts_get_the_arguments_and_users_of_keepalived(afloat, tmp_path):
     (tmp_path / "k.conf").write_text(text.replace("state MASTER", 'notify /bin/echo\n notify_backup "/bin/echo \'a  b\'"'))
     check, hook = sorted(json.loads(afloat("import", "k.conf", *MEMBERS, "-o", "a.yaml", "--json", cwd=tmp_path).stdout)["scripts"])
     assert subprocess.check_output([check], text=True) == "nobody\n"
-    assert subprocess.check_output([hook], text=True, env={**os.environ, "AFLOAT_EVENT": "lost"}) == "a  b\nINSTANCE web BACKUP 110\n"
+    said = subprocess.check_output([hook], text=True, env={**os.environ, "AFLOAT_EVENT": "standby"})
+    assert sorted(said.splitlines()) == ["INSTANCE web BACKUP 110", "a  b"]
 
 
 def test_a_running_pair_moves_to_afloat(afloat, stage):

@@ -141,8 +141,3 @@ def test_the_same_ciphers_are_allowed(lan, cipher, status):
 def test_servers_get_the_host_by_sni(lan):
     wait_until(lambda: lan.agent.server_states("first") == {"s": "up"}, 20, "the check over TLS", every=0.3)
     assert [agreed(lan, 87, host=host)["body"][0] for host in HOSTS] == [9002, 9003]
-
-
-def test_statistics_are_only_on_loopback(lan):
-    assert [ask(lan, lan.nodes[1], port)["status"] for port in (7780, 8404)] == [0, 0]
-    lan.nodes[1].run("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:7780/")

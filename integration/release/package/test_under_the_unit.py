@@ -161,3 +161,16 @@ def test_static_files_are_served_and_no_link_leads_out(machines):
     assert served(machine) == "home\n"
     for path, status in {"sub/inside": "200", "sub": "301", "beside": "404", "outside/passwd": "404", "none": "404"}.items():
         assert machine.run("curl", "-so", "/dev/null", "-w", "%{http_code}", f"http://127.0.0.1/{path}").stdout == status, path
+
+
+@pytest.mark.slow
+def test_an_imported_notify_script_writes_to_etc_and_runs_at_a_shutdown(machines):
+    (machine,) = machines()
+    machine.run("install", "-m", "755", "/dev/stdin", "/usr/local/bin/notify", stdin='echo "$3" >> /etc/states\n[ "$3" != MASTER ]\n')
+    machine.path("/root/k.conf").write_text("vrrp_instance a {\n interface eth0\n notify /usr/local/bin/notify\n"
+                                            " virtual_ipaddress {\n 192.0.2.100/24\n }\n}\n")
+    machine.run("afloat", "import", "/root/k.conf", "--member=n1=192.0.2.11", "-o", FILE)
+    machine.run("sh", "-ec", f"sed -i /adopt:/d {FILE}; umask 077; afloat keygen > /etc/afloat/cluster.key; systemctl start afloat")
+    wait_until(lambda: "hook of VIP a failed" in machine.run("afloat", "status", check=False).stdout, 30, "the failure", every=0.5)
+    machine.reboot()
+    assert machine.run("cat", "/etc/states").stdout.split()[:3] == ["BACKUP", "MASTER", "STOP"]

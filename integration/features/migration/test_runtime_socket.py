@@ -1,0 +1,87 @@
+"""The runtime socket in a cluster and across restarts, `afloat server --wait`, and pools whose check selects one server."""
+
+import socket
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+import yaml
+
+from lab import wait_until
+from support.proxy.peers import Server, plain
+
+
+def send(agent, line):
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(20)
+        if connection.connect_ex(f"{agent.directory}/new/admin.sock"):
+            return None
+        connection.sendall(line.encode() + b"\n")
+        return connection.makefile().read()
+
+
+def codes(agent):
+    return {one["code"] for one in (agent.query("status") or {}).get("conditions", [])}
+
+
+def test_changes_act_on_the_whole_cluster_and_last(stage):
+    cluster = stage.cluster(nodes=2, backends=2, heartbeat="100ms", start=False)
+    for agent in cluster.agents:
+        file = yaml.safe_load(cluster.configuration())
+        file["listeners"]["web"]["mode"] = "tcp"
+        file["pools"]["app"].pop("affinity", None)
+        file["vips"]["web"]["requires"] = [{"pool": "app", "strict": True}]
+        file["haproxy"] = {"sockets": [{"listen": f"{agent.directory}/new/admin.sock", "level": "admin"}]}
+        agent.write(yaml.safe_dump(file))
+    cluster.start()
+    cluster.wait_for_holder()
+    holder = cluster.holder()
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    wait_until(lambda: all(agent.afloat("status").returncode == 0 for agent in cluster.agents), 30, "the status OK", every=0.3)
+    assert send(standby, "disable server app/b2") == "\n" and holder.server_states()["b2"] == "maint"
+    assert "holder" in send(standby, "disable server app/b1") and holder.server_states()["b1"] == "up"
+
+    with closing(cluster.lan.client.connect(cluster.vip, 80)) as client:
+        client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+        assert client.recv(65536).startswith(b"HTTP/1.1 200")
+        assert standby.afloat("server", "app/b2", "ready", "--wait").returncode == 0
+        late = standby.afloat("server", "app/b1", "drain", "--wait", "--timeout", "2s")
+        assert late.returncode == 4 and "1 open connection" in late.stderr, late
+        assert send(standby, "shutdown sessions server app/b1") == "\n"
+        with pytest.raises(ConnectionResetError):
+            client.recv(65536)
+    assert standby.afloat("server", "app/b1", "maint", "--wait").returncode == 0
+
+    # A killed agent leaves its socket behind.
+    standby.kill()
+    standby.clear_away()
+    standby.start()
+    wait_until(lambda: ",MAINT," in (send(standby, "show stat app 4 1") or ""), 30, "the socket of the next agent", every=0.3)
+
+
+def test_the_socket_of_a_running_program_is_left_alone(lone):
+    one = lone(plain())
+    agent = one.agent
+    (directory := Path(agent.directory, "new")).mkdir()
+    with socket.socket(socket.AF_UNIX) as former:
+        former.bind(f"{directory}/admin.sock")
+        former.listen()
+        agent.write(Path(agent.configuration).read_text() + f"haproxy: {{sockets: [{{listen: {directory}/admin.sock}}]}}\n")
+        assert agent.afloat("reload").returncode == 0
+        assert "port_not_open" in codes(agent) and agent.afloat("status").returncode == 0
+    wait_until(lambda: "Version: 2.6" in (send(agent, "show info") or ""), 10, "the takeover", every=0.2)
+    assert "port_not_open" not in codes(agent)
+
+
+def test_a_pool_of_roles_is_healthy_with_its_expected_servers(lone):
+    one = lone(plain(), plain())
+    agent, file = one.agent, yaml.safe_load(Path(one.agent.configuration).read_text())
+    pool = file["pools"]["app"]
+    with closing(Server(one.lan.backends[0], plain(), 8008)):
+        for count, status in ((2, 1), (1, 0)):
+            pool.update(check={"http": "/primary", "port": 8008, "fall": 1, "every": "100ms"}, expect_up=count)
+            agent.write(yaml.safe_dump(file))
+            assert agent.afloat("reload").returncode == 0
+            wait_until(lambda: sorted(agent.server_states().values()) == ["down", "up"], 20, "the checks", every=0.2)
+            assert agent.afloat("status").returncode == status
+    wait_until(lambda: "pool_outage" in codes(agent), 20, "the outage", every=0.2)
