@@ -33,12 +33,17 @@ class Webhook:
         self.limit: int | None = None
         self.date: str | None = None
         self.messages: list[dict[str, Any]] = []
+        # A refusal has these fields, and this body in place of the request's path.
+        self.refusal: tuple[dict[str, str], bytes] | None = None
+        self.user_agents: list[str] = []
         hook = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                status = hook.status if self.path.endswith(SECRET) and self.headers["Content-Type"] == "application/json" else 400
+                hook.user_agents.append(self.headers["User-Agent"])
+                is_right = self.path.partition("?")[0].endswith(SECRET) and self.headers["Content-Type"] == "application/json"
+                status = hook.status if is_right else 400
                 if len(hook.messages) == hook.limit:
                     status = 429
                 if status == 200:
@@ -46,9 +51,11 @@ class Webhook:
                 self.send_response_only(status)
                 if hook.date:
                     self.send_header("Date", hook.date)
-                self.send_header("Content-Length", str(len(self.path)))
+                fields, body = hook.refusal if hook.refusal and status != 200 else ({}, self.path.encode())
+                for name, value in {**fields, "Content-Length": str(len(body))}.items():
+                    self.send_header(name, value)
                 self.end_headers()
-                self.wfile.write(self.path.encode())
+                self.wfile.write(body)
 
         self.server = ThreadingHTTPServer((host.address, 8065), Handler, bind_and_activate=False)
         self.server.socket.close()

@@ -3,12 +3,13 @@
 import json
 import socket
 import ssl
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 from lab import pki, wait_until
 from lab.agent import Agent
-from support.alert_receivers import Webhook, listen
+from support.alert_receivers import SECRET, Webhook, listen
 
 FILE = """
 listeners: {web: {bind: ["*:80"], pool: app}}
@@ -62,6 +63,22 @@ def test_pagerduty_gets_each_event_once_despite_its_rate_limit(stage, tmp_path):
         hook.limit = None
         wait_until(lambda: state() == [(False, 0)], 40, "its delivery", every=0.3)
         assert len(hook.messages) == len({message["dedup_key"] for message in hook.messages}) == 3
+        agent.stop()
+
+
+def test_a_refusal_shows_its_reason_and_is_obeyed_until_a_test_arrives(stage):
+    lan = stage.lan(nodes=1)
+    with closing(Webhook(lan.client)) as hook:
+        hook.status, hook.refusal = 429, ({"Retry-After": "900"}, json.dumps({"message": f"quota of {SECRET} reached"}).encode())
+        agent = Agent(lan.nodes[0], FILE % f'{{webhook: "{hook.url}", format: discord, on: server_down}}').start()
+        wait_until(lambda: "429: quota of [hidden] reached" in agent.afloat("alerts").stdout, 40, "the reason", every=0.5)
+        hook.status = 200
+        # Without Retry-After, the second attempt comes after two seconds.
+        time.sleep(4)
+        (name,) = hook.user_agents
+        assert name.startswith("DiscordBot (")
+        assert agent.afloat("alerts", "test").returncode == 0
+        wait_until(lambda: len(hook.messages) == 2, 20, "the waiting alert")
         agent.stop()
 
 

@@ -7,7 +7,10 @@ internal import Primitives
 internal import WebAPI
 
 package struct Courier: Sendable {
-  private struct Fault: Error, CustomStringConvertible { var description: String }
+  private struct Fault: Error, CustomStringConvertible {
+    var description: String
+    var advice: RetryAdvice?
+  }
   private struct Withdrawal: Error {}
 
   package enum Result: Equatable, Sendable {
@@ -15,15 +18,17 @@ package struct Courier: Sendable {
     /// `isWithdrawn` has ended the delivery.
     case withdrawn
     /// The cause holds no secret.
-    case failed(String)
+    case failed(String, RetryAdvice? = nil)
 
     package var fault: String? {
       switch self {
       case .delivered: nil
       case .withdrawn: "the alert was withdrawn, because this node has regained quorum"
-      case .failed(let cause): cause
+      case .failed(let cause, _): cause
       }
     }
+
+    package var advice: RetryAdvice? { if case .failed(_, let advice) = self { advice } else { nil } }
   }
 
   /// A longer file fails the delivery.
@@ -49,7 +54,7 @@ package struct Courier: Sendable {
   package func deliver(_ letter: Letter, to receiver: Receiver) -> (result: Result, accepted: Set<String>) {
     var accepted: Set<String> = []
     do { try attempt(letter, receiver, &accepted) } catch {
-      return (error is Withdrawal ? .withdrawn : .failed(Fact.line("\(error)")), accepted)
+      return (error is Withdrawal ? .withdrawn : .failed(Fact.line("\(error)"), (error as? Fault)?.advice), accepted)
     }
     return (.delivered, accepted)
   }
@@ -93,9 +98,10 @@ package struct Courier: Sendable {
     let requests = try letter.requests(
       to: url, as: receiver.format, key: key, now: Clock.unixNanoseconds, receiverNow: receiverNow)
     for request in requests {
-      try send(
-        Transfer(url: request.url, body: request.body), receiver,
-        pauses: letter.notice.isFromMinority && accepted.isEmpty)
+      var job: Transfer = Transfer(url: request.url, body: request.body)
+      // Discord may block other clients.
+      if receiver.format == .discord { job.userAgent = "DiscordBot (afloat, \(Software.version))" }
+      try send(job, receiver, pauses: letter.notice.isFromMinority && accepted.isEmpty, hiding: url.secretWords + [key])
       accepted.formUnion(request.eventIDs)
     }
   }
@@ -119,8 +125,11 @@ package struct Courier: Sendable {
     return String(text)
   }
 
-  private func send(_ job: Transfer, _ receiver: Receiver, pauses: Bool) throws {
-    if let fault = try transfer(job, receiver, pauses: pauses).fault { throw Fault(description: fault) }
+  private func send(_ job: Transfer, _ receiver: Receiver, pauses: Bool, hiding secrets: [String] = []) throws {
+    let report: TransferProgram.Report = try transfer(job, receiver, pauses: pauses)
+    guard let fault: String = report.fault else { return }
+    let reason: String = report.reason.map { ": " + WebResponse.quote($0, hiding: secrets) } ?? ""
+    throw Fault(description: fault + reason, advice: report.advice)
   }
 
   private func transfer(_ job: Transfer, _ receiver: Receiver, pauses: Bool) throws -> TransferProgram.Report {

@@ -89,7 +89,8 @@ extension Letter {
       switch event.status {
       case .firing: .seconds(365 * 24 * 3_600)
       case .moved, .test: .seconds(600)
-      case .resolved: .zero
+      // Alertmanager notifies nobody of an alert that has ended already.
+      case .resolved: event.wasMissed ? .seconds(600) : .zero
       }
     var labels: [String: JSONTree] = [
       "alertname": .text("afloat_\(event.kind)"), "cluster": .text(origin), "subject": .text(event.subject),
@@ -119,7 +120,8 @@ extension Letter {
     payload["severity"] = .text(event.severity)
     payload["class"] = .text(event.kind)
     let problem = "afloat-" + String(StableHash.hash("\(origin) \(event.kind) \(event.subject)"), radix: 16)
-    let actions = event.status == .firing ? ["trigger"] : event.status == .test ? ["trigger", "resolve"] : ["resolve"]
+    let isOver: Bool = event.status == .test || event.wasMissed
+    let actions: [String] = event.status == .firing ? ["trigger"] : isOver ? ["trigger", "resolve"] : ["resolve"]
     return try actions.map { action in
       let body: JSONTree = [
         "routing_key": .text(key), "event_action": .text(action), "dedup_key": .text(problem),

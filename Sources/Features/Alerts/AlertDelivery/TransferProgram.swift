@@ -1,5 +1,7 @@
 // The child that delivers one webhook request or one mail.
 
+internal import Alerts
+internal import FoundationEssentials
 internal import Kernel
 internal import Primitives
 internal import WebAPI
@@ -14,6 +16,7 @@ struct Transfer: Codable {
   var password = ""
   var needsTLS = false
   var authorities = ""
+  var userAgent: String?
   var timeout = TimeSpan.zero
   /// Between connecting and sending. It does not count against `timeout`.
   var pause = TimeSpan.zero
@@ -28,8 +31,20 @@ package enum TransferProgram {
     var hasResponse = false
     /// See `WebResponse.date`.
     var date: UInt32?
+    /// The server's own message with a refusal. It may quote secrets.
+    var reason: String?
+    var advice: RetryAdvice?
+  }
+  /// Chat and paging services explain a refusal in one of these fields.
+  private struct Refusal: Decodable {
+    struct Nested: Decodable { var error: Inner }
+    struct Inner: Decodable { var message: String }
+    var error, message: String?
   }
   typealias Child = JobChild<Transfer, MaySend, Bool, Report>
+
+  /// The URL or the credentials are wrong.
+  private static let permanentStatuses: Set<Int> = [401, 403, 404, 410]
 
   static let child = Child("alert", title: "the delivery process")
 
@@ -57,6 +72,7 @@ package enum TransferProgram {
     var request = WebRequest(
       "POST", job.url, headers: ["Content-Type": "application/json", "Expect": ""], body: job.body)
     (request.envelope, request.login, request.needsTLS) = ((job.from, job.to), (job.user, job.password), job.needsTLS)
+    request.headers["User-Agent"] = job.userAgent
     let response: WebResponse
     do {
       response = try client.send(request, until: Clock.monotonic + job.pause + job.timeout) {
@@ -68,13 +84,26 @@ package enum TransferProgram {
     } catch {
       guard job.to.isEmpty, error.status >= 200 else {
         let remedy = " (for a private certificate authority, add `ca: FILE` to the receiver)"
-        return Report(fault: error.detail + (error.kind == .untrusted ? remedy : ""))
+        return Report(
+          fault: error.detail + (error.kind == .untrusted ? remedy : ""),
+          advice: RetryAdvice(isPermanent: error.status >= 500))
       }
       response = WebResponse(status: error.status, body: [])
     }
     guard job.to.isEmpty else { return Report() }
-    // The response's body is never shown, since error pages quote the URL.
-    let fault: String? = response.isSuccess ? nil : "the server responded with status \(response.status)"
-    return Report(fault: fault, hasResponse: true, date: response.date)
+    var report: Report = Report(hasResponse: true, date: response.date)
+    if response.isSuccess { return report }
+    (report.fault, report.reason) = ("the server responded with status \(response.status)", reason(in: response))
+    report.advice = RetryAdvice(
+      notBefore: response.retryAfter, isPermanent: permanentStatuses.contains(response.status))
+    return report
+  }
+
+  /// Only JSON is read, since error pages quote the URL.
+  private static func reason(in response: WebResponse) -> String? {
+    let body: Data = Data(response.body)
+    let flat: Refusal? = try? JSONDecoder().decode(Refusal.self, from: body)
+    let nested: Refusal.Nested? = try? JSONDecoder().decode(Refusal.Nested.self, from: body)
+    return (flat?.error ?? flat?.message ?? nested?.error.message).map { String($0.prefix(4_096)) }
   }
 }

@@ -12,6 +12,12 @@ struct Outbox: Sendable {
   var failures = (count: 0, at: Instant(nanoseconds: 0))
   /// Each message moves this on by `AlertTiming.pace`.
   var pacedUntil = Instant(nanoseconds: 0)
+  /// Each message moves this on by `AlertTiming.quotaPace`. Nil for a receiver without a daily quota.
+  var quotaUntil: Instant?
+
+  func isOverQuota(_ now: Instant) -> Bool {
+    quotaUntil.map { $0 - now >= AlertTiming.quotaPace * AlertTiming.quotaBurstCount } ?? false
+  }
 }
 
 package struct ReceiverStanding: Equatable, Sendable {
@@ -24,10 +30,12 @@ package struct ReceiverStanding: Equatable, Sendable {
 
 extension AlertDesk {
   /// Ends a delivery. The receiver has the events with the ids in `accepted`, even after a fault. All others stay due.
-  package mutating func finish(_ id: String, accepted: Set<String>, fault: String?, now time: AlertTime) -> [Effect] {
+  package mutating func finish(
+    _ id: String, accepted: Set<String>, fault: String?, advice: RetryAdvice? = nil, now time: AlertTime
+  ) -> [Effect] {
     guard var outbox = outboxes[id], outbox.duty.isSending else { return [] }
     let stamp = ledger.nextStamp(time)
-    outbox.duty.fault = fault.map(Fact.line)
+    (outbox.duty.fault, outbox.duty.advice) = (fault.map(Fact.line), advice)
     let date = timeline.mark(time.instant, time)
     let told: [AlertRecord] = outbox.inFlight.filter { accepted.contains($0.record.eventID) }.map { sent in
       var (record, receipt) = sent
@@ -40,6 +48,7 @@ extension AlertDesk {
       outbox.duty.sent += 1
       outbox.duty.failures = 0
       outbox.pacedUntil = max(outbox.pacedUntil, time.instant) + AlertTiming.pace
+      outbox.quotaUntil = outbox.quotaUntil.map { max($0, time.instant) + AlertTiming.quotaPace }
       outbox.dueSince = nil
     } else {
       // Progress restarts the back-off on all nodes.
@@ -56,8 +65,16 @@ extension AlertDesk {
     return flush(time)
   }
 
-  /// A test message changes only the fault that is shown.
-  package mutating func tested(_ id: String, fault: String?) { outboxes[id]?.duty.fault = fault.map(Fact.line) }
+  /// Changes only the fault that is shown.
+  package mutating func show(_ id: String, fault: String?) { outboxes[id]?.duty.fault = fault.map(Fact.line) }
+
+  /// A test message that arrives ends the back-off on all nodes.
+  package mutating func tested(_ id: String, fault: String?) {
+    show(id, fault: fault)
+    guard fault == nil else { return }
+    outboxes[id]?.duty.sent += 1
+    outboxes[id]?.duty.failures = 0
+  }
 
   package func standing(of id: String) -> ReceiverStanding {
     let duties = duties(id)
@@ -76,11 +93,14 @@ extension AlertDesk {
     first { report in report.duties[id].flatMap { $0.failedAt ?? report.seniority } }
   }
 
-  /// A kind counts if any node's file asks for it, so an old file on the sender loses nothing.
+  /// A kind counts if any node's file asks for it, so an old file on the sender loses nothing. A receiver that knows of a problem
+  /// learns of its end, even if its kind has been removed since.
   private func untold(_ id: String) -> [(record: AlertRecord, known: Receipt)] {
     let kinds = Set(duties(id).flatMap(\.duty.kinds))
     return ledger.records.values.compactMap { record in
-      kinds.contains(record.fact.kind) ? record.outdatedReceipt(of: id).map { (record, $0) } : nil
+      guard let known: Receipt = record.outdatedReceipt(of: id) else { return nil }
+      let endsKnownProblem: Bool = record.fact.state == Fact.good && known.state != Fact.good
+      return endsKnownProblem || kinds.contains(record.fact.kind) ? (record, known) : nil
     }
   }
 
@@ -93,9 +113,12 @@ extension AlertDesk {
     if untold.isEmpty { outbox.duty.failures = 0 }
     let due = untold.filter { isConfirmed($0.record, now) && isDue($0.record, $0.known, time) }
     outbox.dueSince = untold.isEmpty ? nil : outbox.dueSince ?? (due.isEmpty ? nil : now)
+    let lastFailed: Duty? = duties.map(\.duty).filter { $0.failures > 0 }.max { $0.failedAt ?? 0 < $1.failedAt ?? 0 }
+    let retry: TimeSpan = AlertTiming.retry(afterFailures: failures, advice: lastFailed?.advice)
+    let isUrgent: Bool = due.contains { $0.record.fact.isProblem && AlertKind.isCritical($0.record.fact.kind) }
     guard !due.isEmpty, let dueSince = outbox.dueSince, sender(id) == node,
       !duties.contains(where: { $0.duty.isSending }),
-      failures == 0 || now - outbox.failures.at >= AlertTiming.retry(afterFailures: failures),
+      failures == 0 || now - outbox.failures.at >= retry, isUrgent || !outbox.isOverQuota(now),
       outbox.pacedUntil - now < AlertTiming.pace * AlertTiming.burstCount,
       now - dueSince >= AlertTiming.gather || !isChanging(now)
     else { return }

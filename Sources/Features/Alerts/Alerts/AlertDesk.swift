@@ -72,9 +72,14 @@ package struct AlertDesk: Sendable {
   package func date(of record: AlertRecord, now: AlertTime) -> Int64 { timeline.corrected(record.date, now) }
 
   /// The keys identify receivers across nodes.
-  package mutating func configure(_ receivers: [String: [AlertKind]]) {
+  package mutating func configure(_ receivers: [String: [AlertKind]], withQuota: Set<String> = []) {
     outboxes = outboxes.filter { receivers[$0.key] != nil || $0.value.duty.isSending }
-    for (id, kinds) in receivers { outboxes[id, default: Outbox()].duty.kinds = kinds.map(\.rawValue) }
+    for (id, kinds) in receivers {
+      var outbox: Outbox = outboxes[id] ?? Outbox()
+      outbox.duty.kinds = kinds.map(\.rawValue)
+      outbox.quotaUntil = withQuota.contains(id) ? outbox.quotaUntil ?? started : nil
+      outboxes[id] = outbox
+    }
   }
 
   /// Call every `AlertTiming.step`.

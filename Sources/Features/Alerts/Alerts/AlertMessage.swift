@@ -44,5 +44,7 @@ struct Duty: Codable, Equatable, Sendable {
   var failures = 0
   /// The cause of this node's last failure, until it succeeds.
   var fault: String?
+  /// The receiver gave it with that failure. It binds all nodes.
+  var advice: RetryAdvice?
   var sent = 0
 }

@@ -21,6 +21,8 @@ package enum AlertTiming {
   static let settleDisputed = TimeSpan.seconds(10)
   /// A message waits at most this long for changes that are still settling.
   static let gather = TimeSpan.seconds(3)
+  /// A problem keeps its age while no node can judge it for less than this time.
+  static let suspension: TimeSpan = .seconds(10)
   /// Short states add up unless this much time lies between them.
   static let blipMemory = TimeSpan.seconds(60)
   /// A flapping subject is calm after this time without a change.
@@ -30,8 +32,28 @@ package enum AlertTiming {
   static let pace = TimeSpan.seconds(30)
   static let burstCount: Int64 = 20
 
-  static func retry(afterFailures count: Int) -> TimeSpan {
-    BackOff(from: .seconds(1), to: .seconds(60)).delay(afterFailures: count)
+  /// Under a daily quota, a receiver gets `quotaBurstCount` messages, and then one per `quotaPace`. That makes 194 a day, and
+  /// leaves 56 of ntfy.sh's 250 for critical problems.
+  static let quotaPace: TimeSpan = .seconds(600)
+  static let quotaBurstCount: Int64 = 50
+  /// A longer `Retry-After` counts as this.
+  static let longestRetry: TimeSpan = .seconds(3_600)
+
+  static func retry(afterFailures count: Int, advice: RetryAdvice?) -> TimeSpan {
+    let backOff: BackOff = BackOff(from: .seconds(1), to: advice?.isPermanent == true ? longestRetry : .seconds(60))
+    return max(backOff.delay(afterFailures: count), min(advice?.notBefore ?? .zero, longestRetry))
+  }
+}
+
+/// The meaning of a receiver's refusal for the next attempt.
+package struct RetryAdvice: Codable, Equatable, Sendable {
+  /// The wait that the receiver has asked for.
+  package var notBefore: TimeSpan?
+  /// The same request will fail again, as at a deleted webhook. Services ban clients that keep repeating it.
+  package var isPermanent: Bool
+
+  package init(notBefore: TimeSpan? = nil, isPermanent: Bool = false) {
+    (self.notBefore, self.isPermanent) = (notBefore, isPermanent)
   }
 }
 

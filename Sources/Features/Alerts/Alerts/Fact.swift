@@ -13,6 +13,8 @@ package enum AlertKind: String, CaseIterable, Sendable {
   case vipMoved = "vip_moved"
   case serverDown = "server_down"
   case certificate, configuration, degraded
+
+  static func isCritical(_ word: String) -> Bool { word == critical.rawValue || word == noQuorum.rawValue }
 }
 
 package struct Fact: Codable, Equatable, Sendable {

@@ -22,6 +22,8 @@ package struct AlertEvent: Equatable, Sendable {
   /// The problems or moves of this subject since the last message.
   package var count = 0
   package var isFlapping = false
+  /// The problem has ended before the receiver learned of it.
+  package var wasMissed: Bool = false
   /// Both are nil except for moves.
   package var from: String?
   package var to: String?
@@ -42,7 +44,7 @@ extension AlertEvent {
       let way = known.state == fact.state ? "away and back" : "from \(known.state)"
       text = "\(noun) \(subject) moved \(way) to \(fact.state)" + (fact.text.isEmpty ? "" : ": \(fact.text)")
     } else if !fact.isProblem, let recovery = fact.recovery {
-      status = .resolved
+      (status, wasMissed) = (.resolved, known.state == Fact.good)
       text = recovery + (count > 0 ? "; the problem was: \(fact.text)" : "")
       urgency += AlertKind.allCases.count + 1
     }
@@ -65,7 +67,7 @@ extension AlertEvent {
     [AlertKind.leaderChanged.rawValue: "service", AlertKind.siteChanged.rawValue: "name"][kind] ?? "VIP"
   }
 
-  package var isCritical: Bool { kind == AlertKind.critical.rawValue || kind == AlertKind.noQuorum.rawValue }
+  package var isCritical: Bool { AlertKind.isCritical(kind) }
 
   var line: String {
     "\(status != .firing ? status.rawValue.uppercased() : isCritical ? "CRITICAL" : "PROBLEM"): \(text)"

@@ -29,6 +29,8 @@ struct Picture: Sendable {
   struct Track: Sendable {
     /// After this many short states in a row, each one counts at once.
     private static let restlessCount = 4
+    /// The same for moves that get a longer time, because a paused holder may return.
+    private static let restlessMoveCount: Int = 20
 
     var fact: Fact
     /// The origin of a move that happens before the ledger has a record.
@@ -40,12 +42,14 @@ struct Picture: Sendable {
     func isSettled(_ now: Instant) -> Bool {
       var patience = fact.state == Fact.good ? AlertTiming.settle : fact.patience
       if blips >= Self.restlessCount, patience <= AlertTiming.settle { patience = .zero }
+      if blips >= Self.restlessMoveCount, fact.isMove { patience = .zero }
       return now - since >= max(patience, isDisputed ? AlertTiming.settleDisputed : .zero)
     }
 
     fileprivate mutating func follow(_ next: Fact, isDisputed: Bool, _ now: Instant) {
       if next.state != fact.state {
-        if now - since > AlertTiming.blipMemory { blips = 0 } else if now - since <= AlertTiming.settle { blips += 1 }
+        let longestBlip: TimeSpan = max(AlertTiming.settle, fact.isMove ? fact.patience : .zero)
+        if now - since > AlertTiming.blipMemory { blips = 0 } else if now - since <= longestBlip { blips += 1 }
         since = now
       } else if isDisputed, !self.isDisputed {
         since = now
@@ -56,6 +60,8 @@ struct Picture: Sendable {
 
   /// A subject has no track while no node can judge it, or once it has been good for long.
   private(set) var tracks: [String: Track] = [:]
+  /// Problems that no node has judged since a moment ago. Their delay goes on afterwards, or a lossy link would keep restarting it.
+  private var suspended: [String: (track: Track, at: Instant)] = [:]
 
   /// `sights` are in the order of their names. `open` are the ledger's problems, whose end must be noticed.
   mutating func update(_ sights: [(node: NodeName, sight: Sight)], open: [Fact], now: Instant) {
@@ -68,11 +74,25 @@ struct Picture: Sendable {
     var next: [String: Track] = [:]
     for (key, known) in subjects {
       guard let (fact, isDisputed) = Self.judge(key, known, sights.filter { $0.sight.canJudge(key) }) else { continue }
-      var track = tracks[key] ?? Track(fact: fact, firstState: fact.state, since: now, isDisputed: isDisputed)
+      var track: Track =
+        tracks[key] ?? resume(fact, now: now)
+        ?? Track(fact: fact, firstState: fact.state, since: now, isDisputed: isDisputed)
       track.follow(fact, isDisputed: isDisputed, now)
       next[key] = track
     }
+    suspended = suspended.filter { next[$0.key] == nil && now - $0.value.at < AlertTiming.suspension }
+    for (key, track) in tracks
+    where next[key] == nil && track.fact.isProblem && track.fact.patience > AlertTiming.settle {
+      suspended[key] = (track, now)
+    }
     tracks = next
+  }
+
+  private func resume(_ fact: Fact, now: Instant) -> Track? {
+    guard let entry = suspended[fact.key], entry.track.fact.state == fact.state else { return nil }
+    var track: Track = entry.track
+    track.since = track.since + (now - entry.at)
+    return track
   }
 
   /// One witness is enough for a problem. Among different states the most frequent one counts.

@@ -48,6 +48,12 @@ package struct Receiver: Equatable, Sendable {
     self.name = name
     self.way = way
   }
+
+  /// ntfy.sh takes 250 messages a day. A URL in a file may name that server too.
+  package var hasDailyQuota: Bool {
+    if case .webhook(let url) = way, url.host != "ntfy.sh" { return false }
+    return format == .ntfy
+  }
 }
 
 /// The words of `format:`.
@@ -72,6 +78,13 @@ package struct WebhookURL: Equatable, Sendable, CustomStringConvertible {
   }
 
   package var description: String { "\(secret.prefix { $0 != ":" })://\(host)/(hidden)" }
+
+  /// The parts that a server's message must not show, the longest first. It may quote them in another encoding than the URL's.
+  package var secretWords: [String] {
+    let words: [Substring] = secret.drop { $0 != ":" }.split { !$0.isLetter && !$0.isNumber }
+    let known: [Substring] = host.split { !$0.isLetter && !$0.isNumber }
+    return words.filter { $0.count >= 4 && !known.contains($0) }.map(String.init).sorted { $0.count > $1.count }
+  }
 
   /// Nil unless the text is `HOST` or `HOST:PORT`, with an IPv6 address in brackets.
   package static func split(authority: String) -> (host: String, port: UInt16?)? {

@@ -175,7 +175,9 @@ final class AlertKeeper: AgentPart {
     work { state in
       state.receivers = receivers
       state.tallies = state.tallies.filter { id, _ in receivers.contains { $0.id == id } }
-      state.desk.configure(Dictionary(uniqueKeysWithValues: receivers.map { ($0.id, $0.kinds) }))
+      state.desk.configure(
+        Dictionary(uniqueKeysWithValues: receivers.map { ($0.id, $0.kinds) }),
+        withQuota: Set(receivers.filter(\.hasDailyQuota).map(\.id)))
       return state.desk.step(seen, now: Self.now)
     }
     keep()
@@ -260,8 +262,8 @@ final class AlertKeeper: AgentPart {
   /// A withdrawn message has not arrived, but its receiver is not shown as faulty.
   private func finish(_ id: String, _ result: Courier.Result, accepted: Set<String>) {
     work { state in
-      let effects = state.desk.finish(id, accepted: accepted, fault: result.fault, now: Self.now)
-      if result == .withdrawn { state.desk.tested(id, fault: nil) }
+      let effects = state.desk.finish(id, accepted: accepted, fault: result.fault, advice: result.advice, now: Self.now)
+      if result == .withdrawn { state.desk.show(id, fault: nil) }
       return effects
     }
   }

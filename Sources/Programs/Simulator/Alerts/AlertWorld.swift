@@ -35,6 +35,10 @@ package struct AlertWorld {
   package var brokenLinks: Set<Set<Int>> = []
   package var lossPercent: UInt64 = 0
   package var receiverWorks = true
+  /// It comes with each refusal.
+  package var advice: RetryAdvice?
+  package var kinds: [AlertKind] = AlertKind.allCases
+  package var hasDailyQuota: Bool = false
   /// The receiver takes this many events of a message, and refuses the rest.
   package var eventLimit = Int.max
   /// The next sender dies at the end of its delivery. True: the receiver has taken the message by then.
@@ -96,11 +100,11 @@ package struct AlertWorld {
     let now = time(index)
     if nodes[index].desk == nil {
       nodes[index].desk = AlertDesk(node: nodes[index].name, stored: nodes[index].disk, now: now.instant)
-      nodes[index].desk?.configure([Self.receiver: AlertKind.allCases])
     }
     if let delivery = nodes[index].delivery, tick >= delivery.ends { return end(delivery.notice, of: index) }
     guard tick % Self.ticksPerStep == nodes[index].phase else { return }
     let seen = observation(of: nodes[index])
+    nodes[index].desk?.configure([Self.receiver: kinds], withQuota: hasDailyQuota ? [Self.receiver] : [])
     carryOut(nodes[index].desk?.step(seen, now: now), of: index)
   }
 
@@ -142,7 +146,8 @@ package struct AlertWorld {
     }
     let now = time(index)
     if isRefused {
-      carryOut(nodes[index].desk?.finish(Self.receiver, accepted: [], fault: "refused", now: now), of: index)
+      carryOut(
+        nodes[index].desk?.finish(Self.receiver, accepted: [], fault: "refused", advice: advice, now: now), of: index)
     }
   }
 }
