@@ -46,6 +46,9 @@ class Authority:
         self.finalize_refusals: list[Answer] = []
         # They answer the first polls of orders.
         self.poll_answers: list[Answer] = []
+        # It may change the document that answers a poll of an order or an authorization. It then returns True, which adds
+        # a Retry-After of one day.
+        self.on_poll: Callable[[dict[str, Any]], object] = lambda _: None
         # It runs before pebble is asked to validate a challenge.
         self.on_challenge: Callable[[], object] = lambda: None
         # It may change an issued chain.
@@ -121,6 +124,10 @@ class Authority:
         if path.startswith("/my-order/") and self.poll_answers:
             return self.poll_answers.pop(0)
         status, kept, text = self._ask(PEBBLE, path, body, fields)
+        if path.startswith(("/my-order/", "/authZ/")) and status == 200:
+            document = json.loads(text)
+            if self.on_poll(document):
+                return status, {**kept, "Retry-After": str(DAY)}, json.dumps(document).encode()
         if self.window and path == "/dir":
             text = json.dumps({**json.loads(text), "renewalInfo": f"https://{self.host.address}/window"}).encode()
         return status, kept, self.on_chain(text) if text.startswith(b"-----BEGIN") else text

@@ -196,6 +196,44 @@ def test_a_busy_authority_costs_no_attempt_and_a_bad_chain_is_not_kept(site):
     assert 600 <= attempts["busy.example.org"]["retryAt"] - attempts["busy.example.org"]["startedAt"] < 3600
 
 
+def attempt_after_failure(agent, name, seconds=30):
+    file = Path(agent.directory, "state/acme/attempts.json")
+
+    def failed():
+        attempt = json.loads(file.read_text()).get(name, {}) if file.exists() else {}
+        return "failed" in attempt.get("outcome", {}) and attempt
+
+    return wait_until(failed, seconds, f"the failure of {name}", every=0.5)
+
+
+def test_a_lost_connection_costs_no_hour(site):
+    def hang_up(_order):
+        raise ConnectionResetError
+
+    agent, _ = site(NAME, prepare=lambda authority: setattr(authority, "on_order", hang_up))
+    attempt = attempt_after_failure(agent, NAME)
+    assert attempt["failures"] == 0 and attempt["retryAt"] - attempt["startedAt"] < 120
+
+
+@pytest.mark.slow
+def test_a_slow_order_costs_minutes_and_a_repeated_validation_shows_its_error(site):
+    def stall(document):
+        if document.get("identifier", {}).get("value") == "retried.example.org":
+            document["status"] = "pending"
+            for challenge in document["challenges"]:
+                challenge |= {"status": "processing", "error": json.loads(problem(400, "connection")[2])}
+            return True
+        if "finalize" in document and document["status"] == "valid":
+            document["status"] = "processing"
+            return True
+        return False
+
+    agent, _ = site(NAME, "retried.example.org", prepare=lambda authority: setattr(authority, "on_poll", stall))
+    attempt = attempt_after_failure(agent, NAME, 300)
+    assert attempt["failures"] == 0 and attempt["retryAt"] - attempt["startedAt"] < 900
+    says(agent, "is still pending: connection: the test says so")
+
+
 def test_a_return_to_the_earlier_directory_needs_no_order(site):
     agent, authority = site(NAME)
     first = served(agent, authority)

@@ -37,12 +37,12 @@ struct Problem: Decodable {
 extension WebResponse {
   var problem: Problem? { status < 400 ? nil : try? JSONDecoder().decode(Problem.self, from: Data(body)) }
 
-  /// Throws unless the status is 2xx. `subject` names the request.
+  /// Throws unless the status is 2xx. `subject` names the request. A busy or broken authority counts no attempt.
   func require(_ subject: String, refusal: String? = nil) throws(OrderFailure) {
     if isSuccess { return }
     throw OrderFailure(
       "the ACME server refused the request for \(subject): \(problem?.words(refusal: refusal) ?? "status \(status)")",
-      retryAfter: retryAfterSeconds)
+      isCounted: status != 429 && status < 500, retryAfter: retryAfterSeconds)
   }
 
   func value<Value: Decodable>(_ subject: String) throws(OrderFailure) -> Value {
@@ -88,7 +88,7 @@ struct Directory {
         error.kind == .untrusted
         ? "install ca-certificates, or for a private CA, set `acme.ca` to its certificate file"
         : "check acme.directory and this node's access to it"
-      throw OrderFailure("cannot reach \(url): \(error.detail) (\(remedy))")
+      throw OrderFailure("cannot reach \(url): \(error.detail) (\(remedy))", isCounted: false)
     }
   }
 

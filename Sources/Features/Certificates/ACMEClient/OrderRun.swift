@@ -20,6 +20,8 @@ final class OrderRun {
   private static let mostOrders = 4
   /// A request within an order is sent at most so often while the authority is busy. Then the order fails.
   private static let mostTries = 6
+  /// A slow authority gets this time before the next order.
+  private static let pauseAfterTimeout: Seconds = 300
 
   private let order: ACMEJob.Order
   private let directory: Directory
@@ -51,11 +53,6 @@ final class OrderRun {
   /// All sites share the account, and an authority may give them one pending order. Nil if another site has finished it.
   private func placeAndFinish() throws(OrderFailure) -> String? {
     let answer = try place()
-    do { try answer.require("the order") } catch {
-      // A busy or broken authority has validated nothing.
-      throw OrderFailure(
-        error.cause, isCounted: answer.status != 429 && answer.status < 500, retryAfter: error.retryAfter)
-    }
     let placed: Resource = try answer.value("the order")
     let url = try present(answer.headers["location"], "the order's URL")
     for authorization in placed.authorizations ?? [] { try authorize(authorization) }
@@ -139,17 +136,19 @@ final class OrderRun {
       let resource: Resource = try answer.value(subject)
       let status = resource.status ?? "unknown"
       if wanted.contains(status) { return resource }
+      // An authority that repeats a failed validation reports the error meanwhile (RFC 8555, section 8.2).
+      let problem: Problem? = resource.error ?? resource.challenges?.compactMap(\.error).first
+      let cause: String? = problem?.words(
+        refusal: dns == nil ? nil : "raise acme.dns.delay, or set a public acme.dns.resolver")
       guard ["pending", "ready", "processing"].contains(status) else {
-        let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
-        let cause = problem?.words(
-          refusal: dns == nil ? nil : "raise acme.dns.delay, or set a public acme.dns.resolver")
         throw OrderFailure("the ACME server reports \(subject) as \(status): \(cause ?? "no reason given")")
       }
       // Here Retry-After is only an estimate. Some authorities name a day, and finish within seconds.
       let pause = backOff.next()
       guard sleep(pause, retryAfter: answer.retryAfterSeconds) || sleep(pause, retryAfter: nil) else {
         throw OrderFailure(
-          "timed out waiting for the ACME server: \(subject) is still \(status)", retryAfter: answer.retryAfterSeconds)
+          "timed out waiting for the ACME server: \(subject) is still \(status)" + (cause.map { ": \($0)" } ?? ""),
+          isCounted: cause != nil, retryAfter: Self.pauseAfterTimeout)
       }
     }
   }
