@@ -10,64 +10,8 @@ package struct AfloatCommand: ParsableCommand {
   package static let configuration = CommandConfiguration(
     commandName: "afloat",
     abstract: "Keeps services afloat: virtual IPs, load balancing and maintenance of a cluster, in one program.",
-    discussion: """
-      Inspect:
-        afloat status                 overall health, and the holder of each VIP
-        afloat explain vip web        why a VIP is on its node, and what moves it
-        afloat alerts                 receivers of alerts, and open problems
-        afloat services               the leader of each service, and why
-        afloat certificates           names, issuers and expiry dates
-        afloat dns                    which site each DNS name points to, and why
-        afloat cache URL              whether a page is kept for outages, or why not
-        afloat top                    rates and latencies, live
-        afloat events -f              follow the event log
-      Maintain:
-        afloat drain n1               move all work off n1, and wait until it is empty
-        afloat undrain n1             put it back into service
-        afloat rolling --label app …  restart or reboot one server after another
-        afloat move web n2            hand the virtual IP or service web to n2
-        afloat drill                  prove that every standby can serve
-        afloat pause db               pause failover while you work on a service
-        afloat resume db              resume its failover
-        afloat service db restart     restart the replicas and leader in safe order
-        afloat server app/s1 drain    no new clients for a server
-        afloat apply                  send the edited configuration to all members
-        afloat config rollback --all  roll back the configuration on all members
-        afloat reload                 reload the configuration on this node only
-        afloat members remove n3      take a member out of the cluster
-        afloat key rotate             give the cluster a new key
-      Servers of a zone:
-        afloat invite --label app     print the join command for new servers
-        afloat members --all          list the members and the joined servers
-        afloat leave                  drain this server and remove it from the zone
-      Set up:
-        afloat init --vip 192.0.2.100 --app 8080
-        afloat invite --member        print the join command for a new member
-        afloat import haproxy.cfg keepalived.conf
-        afloat check afloat.yaml
-        afloat doctor                 check this host and its network for problems
-        afloat dns setup              print and check the records for your DNS host
-        afloat agent --config afloat.yaml
-        afloat adopt keepalived       take the virtual IPs over from keepalived
-
-      Inspection and maintenance commands ask the local agent over its
-      socket: --socket, AFLOAT_SOCKET, or \(AgentClient.defaultSocket).
-      """,
-    version: "afloat \(Software.version)",
-    subcommands: [
-      StatusCommand.self, MembersCommand.self, VIPsCommand.self, ServicesCommand.self, PoolsCommand.self,
-      ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self, DNSCommand.self,
-      CacheCommand.self, CloudCommand.self,
-      BGPCommand.self, DirectCommand.self,
-      TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self, DrillCommand.self,
-      RiskTableCommand.self,
-      PauseCommand.self, ResumeCommand.self, ServiceCommand.self, ServerCommand.self, SwitchCommand.self,
-      InitCommand.self, ApplyCommand.self, ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
-      ConfigCommand.self,
-      InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,
-      ImportCommand.self, CheckCommand.self, DoctorCommand.self, RecoverCommand.self,
-      KeyCommand.self, KeygenCommand.self, AgentCommand.self, VersionCommand.self,
-    ])
+    discussion: CommandList.footer, version: "afloat \(Software.version)",
+    subcommands: CommandList.commands + [RiskTableCommand.self])
 
   package init() {}
 
@@ -92,6 +36,10 @@ package struct AfloatCommand: ParsableCommand {
     /// A script that asks for JSON gets some, whatever has failed.
     func show(_ error: APIError) {
       if arguments.prefix(while: { $0 != "--" }).contains("--json"), !Terminal.hasWritten { error.show() }
+    }
+    if CommandList.isAskedFor(by: arguments) {
+      Terminal.write(CommandList.help)
+      return 0
     }
     do {
       var command = try parseAsRoot(arguments)
