@@ -3,6 +3,8 @@ services:
   afloat:
     image: localhost/afloat:latest
     network_mode: host
+    # The kernel gate fences the ports of services only within the agent's cgroup namespace.
+    cgroup: host
     restart: unless-stopped
     # Raise this together with balancer.stop_timeout.
     stop_grace_period: 40s
@@ -21,6 +23,8 @@ services:
       - /dev/net/tun   # only for BGP
     volumes:
       - /etc/afloat:/etc/afloat:z
+      - /run/bird:/run/bird   # only for BGP
+      - /run/frr:/run/frr
       - state:/var/lib/afloat
       - logs:/var/log/afloat
 

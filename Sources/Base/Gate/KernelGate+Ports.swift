@@ -40,6 +40,9 @@ extension KernelGate {
   /// Whether this gate, and not another agent's, is attached.
   package borrowing func hasPortsAttached() -> Bool { afloat_gate_has_ports(gate) == 1 }
 
+  /// Whether a program listens on the port outside this process's cgroup namespace, where the gate does not reach.
+  package static func misses(_ port: UInt16) -> Bool { afloat_gate_misses_port(port) == 1 }
+
   /// Removes it, or an earlier agent's, from this network namespace. False if there was none.
   @discardableResult
   package static func detachPorts() throws(GateFault) -> Bool {

@@ -28,3 +28,4 @@ struct afloat_gate {
 
 int afloat_find_program(struct bpf_object *object, const char *name, struct program *program);
 int afloat_find_ports(struct afloat_gate *gate);
+int afloat_open_cgroup_root(void);

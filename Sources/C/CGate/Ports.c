@@ -121,7 +121,7 @@ static int open_unmounted_root(void) {
 }
 
 // A descriptor of it, or a negative errno.
-static int open_root(void) {
+int afloat_open_cgroup_root(void) {
   FILE *mounts = fopen("/proc/thread-self/mountinfo", "re");
   if (!mounts) return -errno;
   char *line = NULL;
@@ -189,7 +189,7 @@ static int is_attached(const struct afloat_gate *gate, int root) {
 }
 
 int afloat_gate_has_ports(const struct afloat_gate *gate) {
-  int root = gate->ports_fault ? -1 : open_root();
+  int root = gate->ports_fault ? -1 : afloat_open_cgroup_root();
   if (root < 0) return 0;
   int attached = is_attached(gate, root);
   close(root);
@@ -245,7 +245,7 @@ int afloat_gate_attach_ports(const struct afloat_gate *gate) {
   uint32_t only = 0;
   if (home < 0) return (int)home;
   if (bpf_map_update_elem(gate->home, &only, &home, BPF_ANY)) return -errno;
-  int root = open_root();
+  int root = afloat_open_cgroup_root();
   if (root < 0) return root;
   int code = attach_to(root, gate, home);
   if (!code) begin_refusal(gate, home);
@@ -263,7 +263,7 @@ int afloat_gate_detach_ports(void) {
   // Without an id nothing was attached.
   if (home < 0) return home == -ENOENT ? 0 : (int)home;
   end_refusal(home);
-  int root = open_root();
+  int root = afloat_open_cgroup_root();
   if (root < 0) return root;
   int removed = 0;
   for (int direction = 0; direction < directions && removed >= 0; direction++) {

@@ -1,11 +1,13 @@
 """Members notice a firewall that closes a port of a service on its leader."""
 
+import os
 import re
 import sys
+import time
 
 import pytest
 
-from lab import wait_until
+from lab import groups, invariant, wait_until
 
 LISTEN = "import signal, socket; server = socket.create_server(('', 5672)); signal.pause()"
 # Port 5672 accepts. 5673 never responds, like a UDP port behind a firewall. 5674 refuses, like that of a service that is starting.
@@ -43,6 +45,28 @@ def test_a_port_that_the_leaders_firewall_closes_is_critical_on_every_node(stage
     wait_until(lambda: all(closed(one) == expected for one in cluster.agents), 25, "the condition on every node", every=0.2)
     first.host.run("nft", "delete table inet wall")
     wait_until(lambda: not any(closed(one) for one in cluster.agents), 15, "the end of the condition", every=0.2)
+
+
+def test_an_agent_in_a_private_cgroup_namespace_leads_only_programs_that_its_gate_reaches(stage, request):
+    run = "check: /bin/true, promote: /bin/true, demote: /bin/true, every: 200ms, demote_timeout: 1s"
+    cluster = stage.cluster(cluster={"profile": "vm"}, extra=["services:", f"  job: {{run: {{{run}}}, ports: [5672]}}"])
+    agent, name = cluster["n3"], f"afloat-test-{os.getpid()}"
+    enter = ["sh", "-c", 'for file in $0; do echo $$ > $file; done; exec unshare --cgroup "$@"', " ".join(map(str, groups.make(name)))]
+    request.addfinalizer(lambda: (agent.stop(), groups.remove(name)))
+    agent.stop()
+    agent.start(*enter)
+    inside = agent.host.start(*enter, sys.executable, "-c", LISTEN)
+    wait_until(lambda: agent.afloat("move", "job", "n3").returncode == 0, 30, "the move", every=1)
+    time.sleep(2.5)
+    assert leader(cluster) is agent and "cgroup" not in agent.afloat("status").stdout
+    inside.kill()
+    inside.wait()
+
+    agent.host.start(sys.executable, "-c", LISTEN)
+    wait_until(lambda: "outside the agent's cgroup namespace" in agent.afloat("status").stdout, 15, "the warning", every=0.5)
+    wait_until(lambda: leader(cluster) not in (None, agent), 20, "another leader", every=0.5)
+    with invariant():
+        assert agent.afloat("move", "job", "n3").returncode != 0
 
 
 @pytest.mark.slow

@@ -4,14 +4,16 @@ import contextlib
 import functools
 import json
 import os
+import signal
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-from lab import Backend, Host, machines, wait_until
+from lab import Backend, Host, invariant, machines, wait_until
 
 VIP = "192.0.2.100"
 
@@ -42,6 +44,9 @@ class Engine:
             f'[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "none"\ntmp_dir = "{directory}/tmp"\n'
             f'lock_type = "file"\n[network]\nnetwork_config_dir = "{directory}/networks"\n')
         compose = yaml.safe_load(compose_file.read_text().replace("- /etc/afloat:", f"- {directory}/etc:"))
+        # The real host's routing daemons are outside the lab.
+        volumes = compose["services"]["afloat"]["volumes"]
+        volumes[:] = [f"{directory}/daemons{one}" if one.startswith("/run/") else one for one in volumes]
         # A test host may be unable to raise its hard limits.
         del compose["services"]["afloat"]["ulimits"]
         (directory / "compose.yaml").write_text(yaml.safe_dump(compose))
@@ -130,3 +135,40 @@ def test_three_containers_form_a_cluster_and_fail_over(stage: Any, built: Callab
         await_health(engines)
         for _ in range(20):
             lan.client.run("curl", "-sfm5", f"http://{VIP}/")
+
+
+def test_a_container_fences_a_program_of_the_host_also_after_its_agent_has_hung(stage: Any, built: Callable[..., Path]) -> None:
+    lan, files = stage.lan(nodes=3), built("container")
+    with contextlib.ExitStack() as stack:
+        engines = [stack.enter_context(contextlib.closing(Engine(host, files / "compose.yaml"))) for host in lan.nodes]
+        form_cluster(engines, next(files.glob("*.oci.tar")))
+        for engine in engines:
+            engine.host.start(sys.executable, "-m", "http.server", "-d", "/var/empty", "5672", log="service.log")
+        with (engines[0].directory / "etc/afloat.yaml").open("a") as file:
+            file.write("services: {job: {run: {check: /bin/true, promote: /bin/true, demote: /bin/true}, ports: [5672], lease: 1s}}\n")
+        engines[0].inside("afloat", "apply")
+
+        def serving() -> list[Engine]:
+            return [one for one in engines if not lan.client.run("curl", "-sm1", f"{one.host.address}:5672", check=False).returncode]
+
+        wait_until(lambda: len(serving()) == 1, 60, "one open port", every=1)
+        (leader,) = serving()
+        name = leader.compose("ps", "-q").strip()
+        assert leader.inside("ls", "/var/log/afloat/.rotation", "/run/bird", "/run/frr")
+        agent = leader.run("podman", "top", name, "hpid", "args")
+        os.kill(next(int(line.split()[0]) for line in agent.splitlines() if "afloat agent" in line), signal.SIGSTOP)
+        wait_until(lambda: serving() not in ([], [leader]), 30, "another leader", every=1)
+
+        def has_restarted() -> bool:
+            with invariant():
+                assert leader not in serving()
+            return "has hung" in leader.run("podman", "logs", name) and leader.is_healthy()
+
+        wait_until(has_restarted, 120, "the restart", every=0.1)
+
+        # With a cgroup namespace of its own, the agent knows that its gate misses the host's program.
+        leader.compose("down")
+        leader.run("podman", "run", "-d", "--name=private", "--cgroupns=private", "--network=host", "--uts=host", "--privileged",
+                   f"--volume={leader.directory}/etc:/etc/afloat", "localhost/afloat:latest")
+        wait_until(lambda: "cgroup namespace" in leader.run("podman", "exec", "private", "afloat", "status", check=False), 60,
+                   "the warning", every=1)

@@ -71,8 +71,17 @@ struct GuardedPorts {
   private var guarded: [UInt16: Int] = [:]
   private var admitted: Set<IPAddress> = []
   private(set) var isAttached = false
+  private var error: String?
+  /// A program has listened there beyond the gate's reach. That is remembered, since it may listen only while this node leads.
+  private var missedPort: UInt16?
+
   /// Why the ports are not behind the gate.
-  private(set) var fault: String?
+  var fault: String? {
+    error
+      ?? missedPort.map {
+        "the program on port \($0) runs outside the agent's cgroup namespace (start the container with --cgroupns=host)"
+      }
+  }
 
   /// Tells the kernel what has changed. With ports that are to be guarded it is in force once the gate is attached.
   mutating func change(to parts: GuardedParts, _ slots: [String: Int], _ gate: borrowing KernelGate) {
@@ -82,7 +91,7 @@ struct GuardedPorts {
       guard let slot = slots[service.slotName] else { continue }
       for port in service.ports { wanted[port] = slot }
     }
-    fault = nil
+    error = nil
     do throws(GateFault) {
       for address in parts.members where !admitted.contains(address) {
         try gate.admitMember(address)
@@ -102,19 +111,20 @@ struct GuardedPorts {
       }
       // Also what an agent with another configuration left.
       if guarded.isEmpty { try detach() }
-    } catch { fault = "\(error)" }
+    } catch { self.error = "\(error)" }
   }
 
   /// Attaches it where it is missing. Returns what another program took away, in words.
   mutating func look(_ gate: borrowing KernelGate) -> [String] {
+    missedPort = guarded.keys.sorted().first { [missedPort] in $0 == missedPort || KernelGate.misses($0) }
     guard !guarded.isEmpty, !gate.hasPortsAttached() else { return [] }
     let wasAttached = isAttached
     isAttached = false
     do throws(GateFault) {
       try gate.attachPorts()
       isAttached = true
-      fault = nil
-    } catch { fault = "\(error)" }
+      error = nil
+    } catch { self.error = "\(error)" }
     return wasAttached ? ["another program removed the kernel gate from the service ports"] : []
   }
 
