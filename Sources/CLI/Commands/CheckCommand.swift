@@ -4,6 +4,7 @@ internal import ArgumentParser
 internal import Certificates
 internal import Control
 internal import DNSClient
+internal import Doctor
 internal import Kernel
 internal import Settings
 
@@ -61,6 +62,7 @@ struct CheckCommand: ParsableCommand {
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + configuration.handoverWarnings(NetlinkConnection.ownNetworks())
         + loaded.absentKeys.map { "the key file \($0) is missing on this machine" }
+      remarks += FenceLook.warnings(for: configuration)
       let text = json ? nil : ConfigurationSummary.text(loaded.configuration, file: file, warnings: remarks)
       Terminal.write(text ?? Self.encode(Report(file: file, ok: true, warnings: remarks)))
       return

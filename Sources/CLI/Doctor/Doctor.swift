@@ -144,6 +144,7 @@ package struct Doctor: Sendable {
         + loaded.configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + loaded.configuration.networkWarnings(NetlinkConnection.ownNetworks())
       findings += warnings.map { Finding(.configuration, .warning, $0) }
+      findings += FenceLook.warnings(for: loaded.configuration).map { Finding(.firewall, .warning, $0) }
       return loaded
     } catch {
       findings += error.problems.prefix(Self.errorLimit).map { problem in

@@ -206,6 +206,24 @@ def test_flows_to_a_container_outlast_a_short_loss_of_quorum(stage):
             wait_until(lambda: flow.sendto(b"x", (VIP, PORT)) and arrives(container.fileno()), 10, "the translation of the new flow")
 
 
+def test_check_doctor_and_status_name_the_traffic_that_nat_and_ipsec_hide_from_the_fence(stage):
+    cluster = stage.cluster(heartbeat="200ms", ipv6=True, vip_options=QUORUM)
+    agent, other = cluster["n1"], cluster["n2"]
+    for host, target in ((agent.host, VIP), (other.host, other.host.address)):
+        host.run("ip", "xfrm", "policy", "add", "src", target, "dst", VPN_CLIENT, "dir", "out", "tmpl", "proto", "esp")
+        host.run("nft", "-f", "-", input=f"""table ip containers {{
+            chain outside {{ type nat hook prerouting priority -100; ip daddr {target} tcp dport {PORT} dnat to {GUEST}; }}
+        }}""")
+
+    def says_both(*command):
+        text = " ".join(agent.afloat(*command).stdout.split())
+        return "a NAT rule forwards a port of quorum VIP web" in text and "an IPsec policy covers quorum VIP web" in text
+
+    wait_until(lambda: says_both("status"), 30, "the warnings", every=0.5)
+    assert says_both("check", agent.configuration) and says_both("doctor", "--config", agent.configuration)
+    assert "not fenced" not in other.afloat("check", other.configuration).stdout
+
+
 def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     cluster, holder, guest = scene
     host = holder.host

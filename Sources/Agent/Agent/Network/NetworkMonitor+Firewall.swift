@@ -10,6 +10,8 @@ internal import Primitives
 extension NetworkMonitor {
   /// Listing the interfaces is slow on a host with many containers.
   private static let listingInterval: TimeSpan = .seconds(10)
+  /// IPsec's policies have no version that would show a change.
+  private static let fenceInterval: TimeSpan = .seconds(60)
 
   /// Until the task is cancelled.
   func watchFirewall() async {
@@ -17,9 +19,10 @@ extension NetworkMonitor {
     var (schedule, firewall): (FirewallSchedule, Firewall) = (FirewallSchedule(), Firewall([]))
     var (uplinks, listingDue): ([String], Instant) = ([], Clock.monotonic)
     var drops: [NodeName: [VIPPort]] = [:]
+    var (fenced, fenceDue): ([UnfencedTraffic.VIP], Instant) = ([], Clock.monotonic)
     repeat {
       guard let binds: [Endpoint] = bindsOfVIPs, plan.cluster.isVoter else {
-        survey = nil
+        (survey, unfencedTraffic) = (nil, [])
         continue
       }
       let (version, began): (FirewallVersion, Instant) = (
@@ -34,16 +37,30 @@ extension NetworkMonitor {
         (uplinks, listingDue) = (await perform(on: queue, Self.uplinks), began + Self.listingInterval)
       }
       let question: FirewallSurvey.Question = question(binds: binds, uplinks: uplinks)
-      guard isDue || survey?.question != question, !question.targets.isEmpty || survey != nil else { continue }
+      let vips: [UnfencedTraffic.VIP] = quorumVIPs
+      let needsSurvey: Bool = !question.targets.isEmpty || survey != nil
+      let isFenceDue: Bool = exchange(&fenced, with: vips) != vips || !vips.isEmpty && (isDue || began >= fenceDue)
+      guard isFenceDue || needsSurvey && (isDue || survey?.question != question) else { continue }
       var isComplete: Bool = knowsAllRules
       if isDue {
         let host: HostFirewall? = version.isEmpty ? nil : await perform(on: queue) { HostFirewall() }
         (firewall, isComplete) = (Firewall(host?.chains ?? []), host?.gaps.isEmpty ?? true)
         schedule.noteRead(version, began: began, now: Clock.monotonic)
       }
-      survey = await perform(on: queue) { [firewall] in FirewallSurvey(firewall, question) }
+      if needsSurvey { survey = await perform(on: queue) { [firewall] in FirewallSurvey(firewall, question) } }
       knowsAllRules = isComplete
+      guard isFenceDue else { continue }
+      fenceDue = began + Self.fenceInterval
+      unfencedTraffic = await perform(on: queue) { [firewall] in
+        UnfencedTraffic(vips, firewall: firewall, policies: UnfencedTraffic.readPolicies()).warnings
+      }
     } while (try? await Task.sleep(for: .seconds(1))) != nil
+  }
+
+  private var quorumVIPs: [UnfencedTraffic.VIP] {
+    plan.cluster.vips.filter { $0.servers == .leaseHolder }.map {
+      UnfencedTraffic.VIP($0.name, on: $0.interface, $0.addresses.map(\.address))
+    }
   }
 
   private func question(binds: [Endpoint], uplinks: [String]) -> FirewallSurvey.Question {

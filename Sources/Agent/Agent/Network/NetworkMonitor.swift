@@ -24,6 +24,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private(set) var directBinds: [DirectListener.Bind] = []
   var survey: FirewallSurvey?
   var knowsAllRules: Bool = false
+  var unfencedTraffic: [String] = []
   var passedPorts: PassedPorts = PassedPorts()
   private var toldFacts: [String: CheckFacts] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
@@ -81,6 +82,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     sources.network = networkBook.faults
     sources.addressDifferences = addressDifferences()
     (cloud, directBinds) = (sources.configuration.cloud, sources.configuration.directListeners.flatMap(\.bind))
+    for warning in unfencedTraffic { sources.warn(.interfaceUnfenced, .agent, warning) }
     for (vip, cause) in bindGrader.causes.sorted(by: { $0.key < $1.key }) {
       sources.warn(
         .agentWarning, .vip(vip),
