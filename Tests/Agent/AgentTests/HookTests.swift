@@ -77,6 +77,13 @@ private func take(_ queue: inout HookQueue) -> (event: HookEvent, dropped: Int)?
     #expect(written() == ["doubtful"])
   }
 
+  @Test func `a fault takes the place of the standby state that it has caused`() {
+    var (queue, standby) = (HookQueue(), event("web", .standby, "lost"))
+    standby.notBefore = Instant(nanoseconds: 1_000)
+    for one in [standby, event("web", .fault, "no carrier")] { queue.add(one, now: Instant(nanoseconds: 0)) }
+    #expect(take(&queue)?.event.kind == .fault && queue.isEmpty)
+  }
+
   @Test("events of a VIP are run in order with their environment, and a stop waits for them")
   func order() async throws {
     let path = try script("sleep 0.05; echo \"$AFLOAT_VIP $AFLOAT_EVENT [$AFLOAT_TERM] $AFLOAT_CAUSE\" >> $OUT")

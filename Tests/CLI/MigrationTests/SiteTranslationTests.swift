@@ -86,6 +86,8 @@ import Testing
     ("global\nstats socket /run/a", "weight: 1}"),
     ("log /dev/log local3\nlog /dev/log local1 notice\nlog-tag lb", "tag: lb, facility: local3"),
     ("server b 192.0.2.22:80 check\noption httpchk /primary", "expect_up: 1"),
+    ("server b 192.0.2.22:80 check\noption httpchk /v1/sys/health\nhttp-check expect status 200", "expect_up: 1"),
+    ("server b 192.0.2.22:80 cookie b\ncookie S insert\nglobal\nstats socket /run/lb level admin", "sticky_grace: 24h"),
     (
       "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
       "metrics: token"

@@ -67,6 +67,7 @@ package struct HookQueue: Sendable {
 
   package mutating func add(_ event: HookEvent, now: Instant) {
     if let last: HookEvent = waiting.last, event.undoes(last, now: now) { return waiting.removeLast(1) }
+    if event.kind == .fault, waiting.last?.kind == .standby, waiting.last?.notBefore != nil { waiting.removeLast() }
     if waiting.count >= Self.limit {
       waiting.removeFirst()
       dropped += 1

@@ -7,6 +7,9 @@ internal import Logging
 internal import Primitives
 
 struct VIPHooks {
+  /// The elector notices a pulled cable before the requirements do. This delay lets `fault` take the place of `standby`.
+  private static let faultDelay: TimeSpan = .milliseconds(200)
+
   /// As they were configured last. A VIP that a reload has removed is known from here.
   private(set) var held: [String: VIPConfiguration] = [:]
   /// Made when the first hook is to be run.
@@ -96,7 +99,9 @@ struct VIPHooks {
   ) {
     guard let vip else { return }
     if vip.hook?.hasStates != true { return post(vip, kind, cause, after: delay) }
-    if stateful[vip.name] != nil { return tellState(of: vip, cause, after: delay) }
+    if stateful[vip.name] != nil {
+      return tellState(of: vip, cause, after: delay ?? (kind == .lost ? Self.faultDelay : nil))
+    }
     // A reload has removed the VIP from this node.
     if kind == .lost { post(vip, .standby, cause) }
   }

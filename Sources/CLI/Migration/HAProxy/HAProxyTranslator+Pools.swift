@@ -95,6 +95,16 @@ extension HAProxyTranslator {
     pool["expect_up"] = pool["check"]?.mapping.flatMap { RoleCheck($0)?.expectedCount(of: servers.count) }.map(
       YAML.number)
     pool.merge(ChoiceTranslator(backend: backend, servers: servers, sections: sections).keys())
+    if pool["expect_up"] != nil {
+      backend.head.note(
+        .changed,
+        "The check seems to select a database's role, so `expect_up` lets the other servers be down without a warning. "
+          + "Remove that key if every server should pass.")
+    }
+    // HAProxy keeps sticky clients on a drained server for as long as they come.
+    if pool["affinity"]?.mapping?["cookie"] != nil, RuntimeSockets(global: global).hasAdmin {
+      pool["sticky_grace"] = "24h"
+    }
     pool.merge(FailureTranslator(backend: backend, servers: servers).keys())
     if backend.isHTTP { pool.merge(connections(backend, servers)) }
     pool["when_all_down"] = fallback

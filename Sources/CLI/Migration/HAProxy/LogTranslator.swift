@@ -34,7 +34,7 @@ struct LogTranslator {
         slot.line.note(.changed, "Rules and log formats that read this capture get a placeholder, which ignores `len`.")
       }
     }
-    for line in translator.sections.flatMap({ $0.lines.all("log") }) where !Self.takesRequests(line) {
+    for line in translator.sections.flatMap({ $0.lines.all("log") }) where line[1] != "global" {
       line.note(
         .changed,
         "Messages about servers and processes now go to the agent's journal and `afloat events`, in other words.")

@@ -13,6 +13,10 @@ enum RoleCheck {
     let path: String = check["http"]?.string ?? ""
     var expected: [String] = []
     if case .list(let steps)? = check["tcp"] { expected = steps.compactMap { $0.mapping?["expect"]?.string } }
+    // Vault's standbys respond with 429, and a check may accept that too.
+    if path == "/v1/sys/health", let accepted: YAML = check["expect"]?.mapping?["status"], accepted != .text("200") {
+      return nil
+    }
     if path.isOne(of: Self.singlePaths) || path == "/" && check["port"]?.integer == 8008
       || expected.contains(where: { $0.contains("role:master") })
     {

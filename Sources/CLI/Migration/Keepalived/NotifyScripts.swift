@@ -52,7 +52,7 @@ struct NotifyScripts {
       isInstance ? "INSTANCE" : "GROUP", block[1].quotedForShell, state, isInstance ? priority(of: block) : "0",
     ]
     return tracking.run(
-      ([line[1]] + (line[0] == "notify" ? arguments : [])).joined(separator: " "), as: line.words(from: 2))
+      ScriptLine(text: line[1]).command(adding: line[0] == "notify" ? arguments : []), as: line.words(from: 2))
   }
 
   /// A word for the shell. All members share the script, so it chooses by the node's name.

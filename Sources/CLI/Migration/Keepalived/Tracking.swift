@@ -99,10 +99,15 @@ struct Tracking {
 
   private func script(_ definition: Directive, _ line: Directive) -> Mapping {
     let lines = definition.children
-    let command = run(line.words(from: 1).joined(separator: " "), as: lines.take("user")?.words(from: 1) ?? [])
+    let command: String = run(
+      ScriptLine(text: line.words(from: 1).joined(separator: " ")).command(),
+      as: lines.take("user")?.words(from: 1) ?? [])
     let isPath = command.hasPrefix("/") && command.isMade(of: "/._-")
     let every = lines.take("interval").flatMap { $0.duration($0[1], 100...3_600_000) } ?? "1s"
-    var script = Mapping(["script": isPath ? .text(command) : draft.script(definition[1], [command]), "every": every])
+    // Without `exec`, `pgrep nginx` would find the wrapper chk_nginx.
+    var script = Mapping([
+      "script": isPath ? .text(command) : draft.script(definition[1], ["exec " + command]), "every": every,
+    ])
     script["timeout"] = lines.take("timeout").flatMap { $0.duration($0[1]) } ?? every
     for key in ["rise", "fall"] { script[key] = lines.take(key).flatMap { $0.number($0[1], 1...100) } ?? "1" }
     if mentions("stop keepalived", line) || mentions("keepalived stop", line) || mentions("killall keepalived", line) {
@@ -129,7 +134,7 @@ struct Tracking {
     }
     guard let user = account.first?.quotedForShell, user != "root" else { return command }
     let group = account[at: 1]?.quotedForShell ?? "\"$(id -g \(user))\""
-    return "setpriv --reuid \(user) --regid \(group) --clear-groups sh -c \(command.quotedForShell)"
+    return "setpriv --reuid \(user) --regid \(group) --clear-groups \(command)"
   }
 
   /// For the line of a check or of a notify script.

@@ -36,7 +36,8 @@ struct VRRPTranslator {
       for (head, group) in groups(in: node) {
         let new = group.flatMap(addresses).filter { placed.insert($0.prefix.address).inserted }
         if new.isEmpty {
-          for block in [head] + group { compare(block) }
+          ignorePreferences(of: group)
+          for block in head === group[0] ? group : [head] + group { compare(block) }
         } else {
           addVIPs(
             head, group, new, in: node, order: order(group[0], members.entries.map(\.key), owners), owners: owners)
@@ -45,6 +46,27 @@ struct VRRPTranslator {
     }
     for block in nodes.dropFirst().joined() where block[0].isOne(of: "vrrp_script vrrp_track_process") {
       compare(block)
+    }
+    compareScriptUsers()
+  }
+
+  private func compareScriptUsers() {
+    let lines: [Directive?] = nodes.map { $0.inside("global_defs").all("script_user").last }
+    guard Set(lines.map { $0?.words }).count > 1 else { return }
+    for line in lines.compactMap(\.self) {
+      line.note(
+        .incomplete,
+        "The files name different users for scripts, and the first file's applies to all members. Make the files agree, and import again."
+      )
+    }
+  }
+
+  private func ignorePreferences(of group: [Directive]) {
+    for line in group.dropFirst().flatMap(\.children) where line[0].isOne(of: "state priority nopreempt preempt_delay")
+    {
+      line.note(
+        .needless, "This line is ignored: the sync group's first instance sets the node preference for the whole group."
+      )
     }
   }
 
@@ -79,9 +101,34 @@ struct VRRPTranslator {
     draft.others["alerts"] = .list([.map(alert)])
   }
 
-  /// All members share one file, so a peer's lines count only where they repeat those of the first node.
+  /// The blocks whose settings the import has used in place of this one's.
+  private func counterparts(of block: Directive) -> [Directive] {
+    let others: [Directive] = nodes.joined().filter { $0[0] == block[0] }.prefix { $0 !== block }.map(\.self)
+    guard block[0] == "vrrp_instance" else {
+      let namesakes: [Directive] = others.filter { $0[1] == block[1] }
+      return namesakes.isEmpty ? others : [namesakes[0]]
+    }
+    let own: Set<IPAddress> = Set(addresses(of: block).map(\.prefix.address))
+    return others.first { !own.isDisjoint(with: addresses(of: $0).map(\.prefix.address)) }.map { [$0] } ?? []
+  }
+
+  /// All members share one file, so a peer's block counts only where it repeats the first node's.
   private func compare(_ block: Directive) {
-    let known = nodes[0].all(block[0]).filter { $0 !== block }.flatMap(\.children).map(\.content)
+    let counterparts: [Directive] = counterparts(of: block)
+    let known: [[String]] = counterparts.flatMap(\.children).map(\.content)
+    if counterparts.count == 1 {
+      let lacking: [String] = counterparts[0].children.map { $0[0] }.filter { keyword in
+        (keyword.hasPrefix("track_") || keyword.hasPrefix("notify") || keyword == "user")
+          && block.children.all(keyword).isEmpty
+      }
+      let labels: [Set<String>] = [block, counterparts[0]].map { Set(addresses(of: $0).compactMap(\.label)) }
+      for keyword in lacking.distinct + (labels[0] == labels[1] ? [] : ["label"]) {
+        block.note(
+          .incomplete,
+          "This block differs in `\(keyword)` from the first keepalived.conf, whose settings apply to all members. "
+            + "Make the files agree, and import again.")
+      }
+    }
     for line in block.take().children {
       if known.contains(line.content) {
         line.takeBlock()
@@ -206,12 +253,7 @@ struct VRRPTranslator {
     owners: [String?]
   ) {
     let blocks = (head === group[0] ? group : [head] + group).map { $0.take() }
-    for line in group.dropFirst().flatMap(\.children) where line[0].isOne(of: "state priority nopreempt preempt_delay")
-    {
-      line.note(
-        .needless, "This line is ignored: the sync group's first instance sets the node preference for the whole group."
-      )
-    }
+    ignorePreferences(of: group)
     let interfaces = addresses.map(\.interface).distinct
     let parts = interfaces.flatMap { name in addresses.filter { $0.interface == name }.chunks(of: Self.maximumAddresses)
     }
