@@ -88,7 +88,7 @@ actor DutyReporter: AgentPart {
     // The previous agent may have had a name until its end.
     let isFirst = exchange(&isFirstStep, with: false)
     for name in dns.names where here.contains(name.name) || isFirst && name.follows == nil {
-      namedAt[dns.recordTTL(of: name).milliseconds] = now
+      namedAt[dns.cacheTime(of: name).milliseconds] = now
     }
     func left(_ ttl: Int64, _ at: Instant) -> Int64 { ttl + (at + Self.reportDelay - now).milliseconds }
     namedAt = namedAt.filter { left($0, $1) > 0 }

@@ -42,7 +42,7 @@ actor FollowingReporter: AgentPart {
       let isStillNamed = cachedUntil[view.name] != nil && unwritten.contains { $0.name == view.name }
       // The previous agent may have handed over just before its end.
       let isFirstStep = known.insert(view.name).inserted
-      if leads || isStillNamed || isFirstStep, let ttl = following.map(dns.recordTTL).max() {
+      if leads || isStillNamed || isFirstStep, let ttl = following.map(dns.cacheTime).max() {
         cachedUntil[view.name] = max(cachedUntil[view.name] ?? now, now + ttl + Self.reportDelay)
       }
       let shown = keeper.shown?.names.filter { $0.follows == view.name } ?? []

@@ -74,6 +74,16 @@ import WebAPI
     #expect(direct.map(\.proxied) == [false] && direct.map(\.ttl) == [60])
   }
 
+  @Test("a drain waits for the minute in which Route 53 spreads a change") func cacheTime() {
+    var dns = DNSConfiguration(site: "a", zone: "example.com", sites: [])
+    let name = DNSConfiguration.Name(name: "www", fullName: "www", alias: "www")
+    #expect(dns.cacheTime(of: name) == name.ttl)
+    var provider = DNSProvider(.route53)
+    provider.zones = ["example.com"]
+    dns.update = DNSConfiguration.Update(provider)
+    #expect(dns.cacheTime(of: name) == name.ttl + .seconds(60))
+  }
+
   @Test("a name serves HTTP if a listener of its pools does") func webNames() {
     var dns = DNSConfiguration(site: "a", zone: "example.com", sites: [])
     for label in ["app", "tls", "db", "any"] {

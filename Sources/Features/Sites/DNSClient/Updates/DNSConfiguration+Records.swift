@@ -12,6 +12,11 @@ extension DNSConfiguration {
     update?.provider?.kind == .cloudflare ? max(name.ttl, .seconds(Int64(CloudflareBatch.leastTTL))) : name.ttl
   }
 
+  /// Resolvers may keep an old record this long after its change was accepted. Route 53 needs a minute to spread a change.
+  package func cacheTime(of name: Name) -> TimeSpan {
+    recordTTL(of: name) + (update?.provider?.kind == .route53 ? .seconds(60) : .zero)
+  }
+
   /// The full names that have an HTTP listener. A name's required pools and ports decide that, or else all listeners.
   package func webNames(among listeners: [ListenerConfiguration]) -> Set<String> {
     let web: [ListenerConfiguration] = listeners.filter { listener in
