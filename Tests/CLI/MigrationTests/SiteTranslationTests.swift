@@ -62,7 +62,6 @@ import Testing
       "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver a 192.0.2.21:1\nserver b 192.0.2.22:1",
       "affinity_group: by-source"
     ),
-    ("http-request use-service prometheus-exporter if { src 192.0.2.1 }", "metrics: token"),
     ("http-after-response del-header A\nhttp-response set-header A 1", "remove: A"),
     ("http-response allow\nhttp-after-response del-header A", "remove: A"),
     (
@@ -84,14 +83,10 @@ import Testing
     ("bind :7781\nstats uri /s", "statistics_port: 7782"),
     ("global\nstats socket /run/a uid 7 mode 660 level admin", "{listen: /run/a, user: 7, mode: 660, level: admin}"),
     ("global\nstats socket /run/a", "weight: 1}"),
-    ("log /dev/log local3\nlog /dev/log local1 notice\nlog-tag lb", "tag: lb, facility: local3"),
+    ("log /dev/log local3\nlog /dev/log local1 notice\nlog-tag lb", "tag: lb\n    facility: local3"),
     ("server b 192.0.2.22:80 check\noption httpchk /primary", "expect_up: 1"),
     ("server b 192.0.2.22:80 check\noption httpchk /v1/sys/health\nhttp-check expect status 200", "expect_up: 1"),
     ("server b 192.0.2.22:80 cookie b\ncookie S insert\nglobal\nstats socket /run/lb level admin", "sticky_grace: 24h"),
-    (
-      "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
-      "metrics: token"
-    ),
     (#"http-request replace-path ^/a-(.*) /b/\1"#, #"{template: "/b/{1}"}"#),
     (#"http-request replace-path /a/(.*) /b/\1"#, #"path_regex: "(?s)/a/(.*)""#),
     ("tcp-request connection reject if { src_conn_cur ge 3 }\ntcp-request connection track-sc0 src", "per_source: 3"),
@@ -122,6 +117,16 @@ import Testing
     let translation = try translate(lines)
     #expect(translation.yaml?.contains(expected) == true)
     #expect(translation.notes.filter { $0.kind.needsDecision || $0.kind == .missing } == [])
+  }
+
+  @Test(arguments: [
+    "http-request use-service prometheus-exporter if { src 192.0.2.1 }",
+    "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
+  ])
+  func `a guarded exporter becomes metrics with a token, which Prometheus must be told of`(_ lines: String) throws {
+    let translation = try translate(lines)
+    #expect(translation.yaml?.contains("metrics: token") == true)
+    #expect(translation.notes.filter(\.kind.needsDecision).map(\.kind) == [.incomplete])
   }
 
   @Test(arguments: [

@@ -115,7 +115,7 @@ import Testing
       ("lisseners: {}", "1:1: unknown key \"lisseners\" at the top level (did you mean \"listeners\"?)"),
       (
         "frontend: {}",
-        "1:1: unknown key \"frontend\" at the top level (valid keys: node, cluster, balancer, vips, services, listeners, pools, log, api, defaults, alerts, sites, dns, cloud, bgp)"
+        "1:1: unknown key \"frontend\" at the top level (valid keys: node, cluster, balancer, vips, services, listeners, pools, log, api, defaults, alerts, sites, dns, cloud, bgp, haproxy)"
       ),
       (
         "vips: {web: {addresses: [192.0.2.1/24]}}\n" + web,

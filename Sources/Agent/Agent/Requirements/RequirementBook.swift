@@ -138,6 +138,15 @@ package struct RequirementBook: Sendable {
     serviceVIPs.contains(vip.name) ? [] : facts.obstacles(of: vip.name)
   }
 
+  /// Follows the routes as they are switched.
+  mutating func note(pools: [PoolStatus], of balancer: BalancerConfiguration?, switches: [RouteSwitch]) -> Bool {
+    note(pools: pools) { name in
+      balancer.map { switches.destinations(of: name, $0.listeners, $0.pools) } ?? [name]
+    } sides: { name in
+      balancer.map { switches.applied(to: $0.listeners, $0.pools).sides(of: name) } ?? []
+    }
+  }
+
   /// By VIP: the cause if a strict requirement fails. A VIP has no entry while it waits for a result.
   var strictFailures: [String: String?] {
     vips.reduce(into: [:]) { all, vip in

@@ -49,7 +49,9 @@ struct VIPHooks {
   }
 
   /// Call at the start, and when the plan has changed. A reload also ends the reports of earlier failures.
-  mutating func configure(_ vips: [VIPConfiguration]) {
+  mutating func configure(_ plan: SupervisorPlan) {
+    let isVoter: Bool = plan.elector?.members.first { $0.name == plan.node }?.role == .voter
+    let vips: [VIPConfiguration] = isVoter ? plan.elector?.vips ?? [] : []
     let wanted: [VIPConfiguration] = vips.filter { $0.onChange != nil && $0.hook?.hasStates == true }
     stateful = Dictionary(wanted.map { ($0.name, $0) }) { first, _ in first }
     states.configure(Array(stateful.keys), held: Set(held.keys))

@@ -14,8 +14,7 @@ extension SupervisorLoop {
       plan.judgedVIPs ?? plan.elector?.vips ?? [], pools: plan.balancer?.pools ?? [],
       serviceVIPs: Set((plan.elector?.services ?? []).compactMap(\.vip)))
     requirements.withheld = plan.withheldVIPs
-    hooks.configure(
-      plan.elector?.members.first { $0.name == plan.node }?.role == .voter ? plan.elector?.vips ?? [] : [])
+    hooks.configure(plan)
     // The elector forgets the standings of VIPs that it does not have.
     if plan.judgedVIPs != nil { requirements.forgetTold() }
     let outside = requirements.outside
@@ -50,13 +49,7 @@ extension SupervisorLoop {
   }
 
   func poolsAre(_ pools: [PoolStatus]) {
-    let isNews = requirements.note(pools: pools) { name in
-      guard let balancer = plan.balancer else { return [name] }
-      return switches.destinations(of: name, balancer.listeners, balancer.pools)
-    } sides: { name in
-      plan.balancer.map { switches.applied(to: $0.listeners, $0.pools).sides(of: name) } ?? []
-    }
-    tellStandings(isNews: isNews)
+    tellStandings(isNews: requirements.note(pools: pools, of: plan.balancer, switches: switches))
   }
 
   /// A new elector knows nothing.

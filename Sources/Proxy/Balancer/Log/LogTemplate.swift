@@ -64,14 +64,14 @@ final class LogTemplate {
   func write(_ captures: [AccessLogConfiguration.Capture], _ texts: LogTexts, to buffer: inout LogBuffer) {
     buffer.makeRoom(
       LogBuffer.largestEscape * (texts.line.count + captures.reduce(0) { $0 + $1.length + 1 }) + Self.largestPlainValue)
-    var open: Placeholder?
+    var current: Placeholder?
     for (capture, part) in zip(captures, parts) where capture.listener.utf8.elementsEqual(texts.listener) {
-      buffer.append(open == nil ? " {" : open == part.placeholder ? "|" : "} {")
-      open = part.placeholder
+      buffer.append(current == nil ? " {" : current == part.placeholder ? "|" : "} {")
+      current = part.placeholder
       let value: Text = SavedValues(texts.values)[part] ?? .empty
       buffer.append(marked: Text(rebasing: value.prefix(capture.length)), isCaptured: true)
     }
-    if open != nil { buffer.append("}") }
+    if current != nil { buffer.append("}") }
   }
 
   private var noNumber: StaticString { isJSON ? "null" : "-" }
