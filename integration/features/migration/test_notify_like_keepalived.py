@@ -55,7 +55,8 @@ def test_a_pair_gets_the_same_calls(afloat, stage):
 
     def start(place):
         file = directory / f"{pairs[0][place].name}.conf"
-        running[place] = [pairs[0][place].start("keepalived", "-Pnl", "-f", str(file), "-p", f"{file}.pid", "-r", f"{file}.vrrp", log="log"),
+        running[place] = [pairs[0][place].start("keepalived", "-Pnl", "-f", str(file), "-p", f"{file}.pid", "-r", f"{file}.vrrp",
+                                                log="log"),
                           Agent(pairs[1][place], text, key=key).start().process]
 
     def stop(place):

@@ -116,8 +116,7 @@ def test_a_server_without_weight_has_the_same_state(lan):
 
 
 def test_a_socket_below_the_level_admin_changes_nothing(lan):
-    agreed(lan, lambda node: [(one.st_uid, one.st_gid, one.st_mode) for one in map(os.stat, sorted(Path(node.directory).glob("*r.sock"))
-                                                                                   + [Path(node.directory, "admin.sock")])])
+    agreed(lan, lambda node: [(one.st_uid, one.st_gid, one.st_mode) for one in map(os.stat, [*sorted(Path(node.directory).glob("*r.sock")), Path(node.directory, "admin.sock")])])
     said = agreed(lan, lambda node: [socat(node, f"{command} {BACKEND}/web:1 {value}", "user").strip()
                                      for command, value in (("disable server", ""), ("set weight", 1), ("set server", "state drain"))])
     after = agreed(lan, states)
@@ -163,7 +162,8 @@ def test_the_prometheus_exporter_sees_the_same_servers(lan, port, source):
                               "--haproxy.scrape-uri=" + source.format(node.directory), log="exporter.log")
         text = wait_until(lambda: curl(node, f"http://127.0.0.1:{port}/metrics"), 20, "the exporter", every=0.2)
         exporter.terminate()
-        return sorted(re.findall(rf"^haproxy_up .*|^haproxy_(?:server|backend)_(?:up|weight).*{BACKEND}.*|^.*parse_fail.*l \d+$", text, re.M))
+        wanted = rf"(?m)^haproxy_up .*|^haproxy_(?:server|backend)_(?:up|weight).*{BACKEND}.*|^.*parse_fail.*l \d+$"
+        return sorted(re.findall(wanted, text))
 
     found = agreed(lan, scrape)
     assert "haproxy_up 1" in found and f'haproxy_server_up{{backend="{BACKEND}",server="last"}} 0' in found
@@ -192,14 +192,16 @@ def test_hatop_shows_the_same_servers(lan):
 def test_debians_rsyslog_rule_files_the_same_lines(lan):
     host = lan.backends[0]
     log, settings = Path(host.directory, "haproxy.log"), Path(host.directory, "rsyslog.conf")
-    rule = re.sub(r"\$AddUnixListenSocket.*", "", Path("/etc/rsyslog.d/49-haproxy.conf").read_text()).replace("/var/log/haproxy.log", str(log))
+    rule = re.sub(r"\$AddUnixListenSocket.*", "", Path("/etc/rsyslog.d/49-haproxy.conf").read_text())
+    rule = rule.replace("/var/log/haproxy.log", str(log))
     settings.write_text('module(load="imudp")\ninput(type="imudp" port="514")\n$ActionFileDefaultTemplate Own\n'
                         .replace("$A", '$template Own,"%fromhost-ip% %syslogfacility-text% %programname%%msg%\\n"\n$A') + rule)
     host.start("rsyslogd", "-n", "-iNONE", "-f", str(settings), log="rsyslog.log")
 
     def line(node):
         curl(lan.client, f"http://{node.address}/logged", "-HHost: www.example.org", '-HX-Note: a|b "}')
-        return re.search(rf"^{node.address} (\S+ \S+) .* 200 \d+ - - ---- \S+ \S+ (.*/logged.*)", log.read_text() if log.exists() else "", re.M)
+        text = log.read_text() if log.exists() else ""
+        return re.search(rf"(?m)^{node.address} (\S+ \S+) .* 200 \d+ - - ---- \S+ \S+ (.*/logged.*)", text)
 
     assert agreed(lan, lambda node: wait_until(lambda: line(node), 20, "a line", every=0.3).groups()) == (
         "local2 haproxy", '{www.exam|a#7Cb #22#7D} {2} "GET /logged HTTP/1.1"')
