@@ -116,7 +116,8 @@ def test_a_server_without_weight_has_the_same_state(lan):
 
 
 def test_a_socket_below_the_level_admin_changes_nothing(lan):
-    agreed(lan, lambda node: [(one.st_uid, one.st_gid, one.st_mode) for one in map(os.stat, [*sorted(Path(node.directory).glob("*r.sock")), Path(node.directory, "admin.sock")])])
+    agreed(lan, lambda node: [(one.st_uid, one.st_gid, one.st_mode) for one in map(
+        os.stat, [*sorted(Path(node.directory).glob("*r.sock")), Path(node.directory, "admin.sock")])])
     said = agreed(lan, lambda node: [socat(node, f"{command} {BACKEND}/web:1 {value}", "user").strip()
                                      for command, value in (("disable server", ""), ("set weight", 1), ("set server", "state drain"))])
     after = agreed(lan, states)
