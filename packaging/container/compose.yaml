@@ -23,8 +23,9 @@ services:
       - /dev/net/tun   # only for BGP
     volumes:
       - /etc/afloat:/etc/afloat:z
-      - /run/bird:/run/bird   # only for BGP
-      - /run/frr:/run/frr
+      # For BGP, enable the line of your routing daemon.
+      # - /run/bird:/run/bird
+      # - /run/frr:/run/frr
       - state:/var/lib/afloat
       - logs:/var/log/afloat
 

@@ -2,6 +2,7 @@
 // branch of the host's tree. That suffices in a system container, whose sockets all lie below it, but not beside the host's programs.
 #include <arpa/inet.h>
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
@@ -19,15 +20,15 @@ enum { depth_limit = 32 };
 // TCP_LISTEN, and TCP_CLOSE for a UDP socket without a peer.
 enum { listening = 1u << 10, unconnected = 1u << 7 };
 
-// A group's id is the inode number of its directory.
+// A group's id is the inode number of its directory. A directory that cannot be read may hold the group.
 static int has_group(int parent, const char *name, uint64_t id, int depth) {
   if (depth == depth_limit) return 1;
   int descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (descriptor < 0) return 0;
+  if (descriptor < 0) return errno != ENOENT;
   DIR *directory = fdopendir(descriptor);
   if (!directory) {
     close(descriptor);
-    return 0;
+    return 1;
   }
   struct stat status;
   int found = !fstat(descriptor, &status) && status.st_ino == id;

@@ -21,7 +21,7 @@ import Testing
       ("/usr/bin/pgrep nginx", "exec /usr/bin/pgrep nginx"),
       ("curl -sf http://127.0.0.1/?a=1&b=$2", #"exec curl -sf http://127.0.0.1/\?a=1\&b=\$2"#),
       ("/bin/sh -c 'a | b'", "exec /bin/sh -c 'a | b'"), ("ss -ltn | grep :80", "exec sh -c 'ss -ltn | grep :80'"),
-      ("test -f /run/x", "exec sh -c 'test -f /run/x'"), ("pidof x >/dev/null", "exec sh -c 'pidof x >/dev/null'"),
+      ("test -f /run/x", "exec sh -c 'test -f /run/x'"), ("pidof x>/dev/null", "exec sh -c 'pidof x>/dev/null'"),
     ])
   func check(_ command: String, _ line: String) throws {
     let translation = try translate(instance("track_script { c }") + "vrrp_script c {\nscript \"\(command)\"\n}")

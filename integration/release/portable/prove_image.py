@@ -44,9 +44,6 @@ class Engine:
             f'[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "none"\ntmp_dir = "{directory}/tmp"\n'
             f'lock_type = "file"\n[network]\nnetwork_config_dir = "{directory}/networks"\n')
         compose = yaml.safe_load(compose_file.read_text().replace("- /etc/afloat:", f"- {directory}/etc:"))
-        # The real host's routing daemons are outside the lab.
-        volumes = compose["services"]["afloat"]["volumes"]
-        volumes[:] = [f"{directory}/daemons{one}" if one.startswith("/run/") else one for one in volumes]
         # A test host may be unable to raise its hard limits.
         del compose["services"]["afloat"]["ulimits"]
         (directory / "compose.yaml").write_text(yaml.safe_dump(compose))
@@ -154,7 +151,7 @@ def test_a_container_fences_a_program_of_the_host_also_after_its_agent_has_hung(
         wait_until(lambda: len(serving()) == 1, 60, "one open port", every=1)
         (leader,) = serving()
         name = leader.compose("ps", "-q").strip()
-        assert leader.inside("ls", "/var/log/afloat/.rotation", "/run/bird", "/run/frr")
+        assert leader.inside("ls", "/var/log/afloat/.rotation")
         agent = leader.run("podman", "top", name, "hpid", "args")
         os.kill(next(int(line.split()[0]) for line in agent.splitlines() if "afloat agent" in line), signal.SIGSTOP)
         wait_until(lambda: serving() not in ([], [leader]), 30, "another leader", every=1)

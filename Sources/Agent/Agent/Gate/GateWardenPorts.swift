@@ -74,6 +74,8 @@ struct GuardedPorts {
   private var error: String?
   /// A program has listened there beyond the gate's reach. That is remembered, since it may listen only while this node leads.
   private var missedPort: UInt16?
+  /// One miss proves nothing, because a unit may have stopped during the search.
+  private var missedOnce: Set<UInt16> = []
 
   /// Why the ports are not behind the gate.
   var fault: String? {
@@ -116,7 +118,9 @@ struct GuardedPorts {
 
   /// Attaches it where it is missing. Returns what another program took away, in words.
   mutating func look(_ gate: borrowing KernelGate) -> [String] {
-    missedPort = guarded.keys.sorted().first { [missedPort] in $0 == missedPort || KernelGate.misses($0) }
+    let missed: Set<UInt16> = Set(guarded.keys.filter(KernelGate.misses))
+    missedPort = missedPort.flatMap { guarded[$0] == nil ? nil : $0 } ?? missed.intersection(missedOnce).min()
+    missedOnce = missed
     guard !guarded.isEmpty, !gate.hasPortsAttached() else { return [] }
     let wasAttached = isAttached
     isAttached = false

@@ -2,7 +2,8 @@
 // that makes sense only there still gets one.
 
 struct ScriptLine {
-  private static let shellWords: String = "[ [[ ! test if for while case exit true false kill cd . source exec : { ("
+  private static let shellWords: String =
+    "[ [[ ! test if for while case exit true false kill cd . source exec eval command type : { ("
   private static let special: String = "&;|<>()$`*?[]#~"
 
   let text: String
@@ -15,9 +16,8 @@ struct ScriptLine {
     guard let first: String = words.first, !first.isOne(of: Self.shellWords) else { return true }
     if first.contains(where: { $0 == "=" || Self.special.contains($0) }) { return true }
     return words.contains { word in
-      word.isOne(of: "& && &> &>/dev/null") || word.hasSuffix(";") || word.contains("|") || word.contains("$(")
-        || word.contains("`")
-        || [">", "<", "1>", "2>"].contains(where: word.hasPrefix)
+      word.isOne(of: "& &>") || word.hasSuffix(";") || [">", "<", "1>", "2>"].contains(where: word.hasPrefix)
+        || ["|", "&&", "$(", "`", ">/", ">&"].contains { word.contains($0) }
     }
   }
 

@@ -52,7 +52,11 @@ struct VRRPTranslator {
 
   private func compareScriptUsers() {
     let lines: [Directive?] = nodes.map { $0.inside("global_defs").all("script_user").last }
-    guard Set(lines.map { $0?.words }).count > 1 else { return }
+    let accounts: [[String]] = lines.map { line in line.flatMap { $0[1] == "root" ? nil : $0.words(from: 1) } ?? [] }
+    let hasScripts: Bool = nodes.joined().contains {
+      $0[0] == "vrrp_script" || $0.children.contains { $0[0].hasPrefix("notify") }
+    }
+    guard hasScripts, Set(accounts).count > 1 else { return }
     for line in lines.compactMap(\.self) {
       line.note(
         .incomplete,

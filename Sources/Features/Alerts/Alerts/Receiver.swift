@@ -81,7 +81,9 @@ package struct WebhookURL: Equatable, Sendable, CustomStringConvertible {
 
   /// The parts that a server's message must not show, the longest first. It may quote them in another encoding than the URL's.
   package var secretWords: [String] {
-    let words: [Substring] = secret.drop { $0 != ":" }.split { !$0.isLetter && !$0.isNumber }
+    let rest: Substring = secret.drop { $0 != ":" }
+    let afterEscapes: [Substring] = rest.split(separator: "%").dropFirst().map { $0.dropFirst(2) }
+    let words: Set<Substring> = Set(([rest] + afterEscapes).flatMap { $0.split { !$0.isLetter && !$0.isNumber } })
     let known: [Substring] = host.split { !$0.isLetter && !$0.isNumber }
     return words.filter { $0.count >= 4 && !known.contains($0) }.map(String.init).sorted { $0.count > $1.count }
   }

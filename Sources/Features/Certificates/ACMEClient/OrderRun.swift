@@ -62,9 +62,12 @@ final class OrderRun {
     if finished.problem?.kind == "orderNotReady" { return nil }
     try finished.require("order finalization")
     let done = try wait(for: "the order", at: url, toBe: "valid")
-    let download = try read(present(done.certificate, "the certificate's URL"))
-    try download.require("the certificate")
-    return download.text
+    // The authority has issued a certificate, which counts against its limits whatever fails now.
+    do throws(OrderFailure) {
+      let download: WebResponse = try read(present(done.certificate, "the certificate's URL"))
+      try download.require("the certificate")
+      return download.text
+    } catch { throw OrderFailure(error.cause, retryAfter: error.retryAfter) }
   }
 
   /// The authority returns the existing account for a known key, so no node has to keep its URL.

@@ -98,7 +98,7 @@ import Testing
   }
 
   @Test("a server's message may show the host, and no other part of the URL") func secrets() throws {
-    let url = try #require(WebhookURL("https://me:hunter2@ntfy.example/hooks/t0ken-abcd?auth=xyzzy"))
-    #expect(Set(url.secretWords) == ["hunter2", "hooks", "t0ken", "abcd", "auth", "xyzzy"])
+    let url = try #require(WebhookURL("https://me:hunter2@ntfy.example/hooks/t0ken-abcd?auth=a%2Fxyzzy"))
+    #expect(Set(url.secretWords) == ["hunter2", "hooks", "t0ken", "abcd", "auth", "2Fxyzzy", "xyzzy"])
   }
 }
