@@ -41,8 +41,9 @@ def lan(afloat):
 
 
 def socat(node, line, name="admin"):
-    return subprocess.run(["socat", "-t5", "stdio", f"{node.directory}/{name}.sock"], input=line + "\n", text=True, capture_output=True,
-                          timeout=20).stdout
+    # With a bare path, socat would create a file where the socket is still missing.
+    return subprocess.run(["socat", "-t5", "stdio", f"unix-connect:{node.directory}/{name}.sock"], input=line + "\n", text=True,
+                          capture_output=True, timeout=20).stdout
 
 
 def rows(text):

@@ -51,7 +51,9 @@ def test_an_agent_in_a_private_cgroup_namespace_leads_only_programs_that_its_gat
     run = "check: /bin/true, promote: /bin/true, demote: /bin/true, every: 200ms, demote_timeout: 1s"
     cluster = stage.cluster(cluster={"profile": "vm"}, extra=["services:", f"  job: {{run: {{{run}}}, ports: [5672]}}"])
     agent, name = cluster["n3"], f"afloat-test-{os.getpid()}"
-    enter = ["sh", "-c", 'for file in $0; do echo $$ > $file; done; exec unshare --cgroup "$@"', " ".join(map(str, groups.make(name)))]
+    # `ip netns exec` hides the control groups, but this process still sees them.
+    files = " ".join(f"/proc/{os.getpid()}/root{file}" for file in groups.make(name))
+    enter = ["sh", "-ec", 'for file in $0; do echo $$ > $file; done; exec unshare --cgroup "$@"', files]
     request.addfinalizer(lambda: (agent.stop(), groups.remove(name)))
     agent.stop()
     agent.start(*enter)

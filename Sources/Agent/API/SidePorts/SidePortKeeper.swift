@@ -45,7 +45,11 @@ package actor SidePortKeeper: AgentPart {
     return reload.needsRestart ? nil : PreparedReload(commit: { await self.take(ports) })
   }
 
-  package func stop() async { await take([]) }
+  /// The sockets' files stay, because a monitor's `socat stdio PATH` would create a regular file in their place.
+  package func stop() async {
+    polling?.cancel()
+    for place in opened.keys { try? await close(place)?.get() }
+  }
 
   private func ports(of configuration: Configuration) -> [SidePort] {
     guard let agent else { return [] }

@@ -73,6 +73,7 @@ final class ServiceLane: @unchecked Sendable {
   /// The number of the lease that this node has; 0 for none.
   private var lease: UInt64 = 0
   private var wish: ServiceWish
+  private var isWatchingFence: Bool = false
   private var wantsLease = false
   /// Counts timers, so that an old one changes nothing.
   private var timer = 0
@@ -272,16 +273,20 @@ final class ServiceLane: @unchecked Sendable {
   }
 
   /// Without its fence a deposed leader would go on answering clients, so this node does not lead.
-  private func standAsWanted() {
-    let stands = wantsLease && around.isFenced(name)
+  /// The gate can also fail later. A node that stands gives up at the second miss, because one may only be a reload.
+  private func standAsWanted(toleratesMiss: Bool = false) {
+    let isFenced: Bool = around.isFenced(name)
+    let stands: Bool = wantsLease && (isFenced || toleratesMiss && wish.stands)
     if stands != wish.stands {
       ask(ServiceWish(service: name, stands: stands, openIn: stands ? wish.openIn : 0))
     }
-    guard wantsLease, !stands else { return }
-    queue.asyncAfter(deadline: .now() + .nanoseconds(Int(Self.fenceInterval.nanoseconds))) { [self] in
+    guard wantsLease, !exchange(&isWatchingFence, with: true) else { return }
+    let interval: TimeSpan = stands ? .seconds(1) : Self.fenceInterval
+    queue.asyncAfter(deadline: .now() + .nanoseconds(Int(interval.nanoseconds))) { [self] in
+      isWatchingFence = false
       guard wantsLease, !isStopped else { return }
-      standAsWanted()
-      publish()
+      standAsWanted(toleratesMiss: isFenced)
+      if !stands || !wish.stands { publish() }
     }
   }
 
