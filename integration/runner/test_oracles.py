@@ -15,6 +15,7 @@ EXEMPT = {
     "postgresql/prove_major_upgrade.py": "versions: PostgreSQL 15 to 17",
     "postgresql/test_soak.py": "soak: five steps of prove_lived_in.py",
     "postgresql/test_version_18.py": "versions: PostgreSQL 18",
+    "release/portable/prove_image.py": "versions: the container's image, for the fence of test_service_ports.py",
 }
 
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import select
 import socket
 import threading
 import time
@@ -225,11 +226,12 @@ def test_what_the_server_closes_after_its_answer_ends_the_connection_behind_it(t
     with front(handler, log=tmp_path / "log") as balancer, Client(balancer.port) as client:
         client.send(request("counted", 1 << 30) + b"x" * 1000)
         assert client.reader.response()[0] == 202
+        # The balancer then discards up to 1 GiB, so only the end of its own direction shows promptly.
         began = time.monotonic()
-        with contextlib.suppress(OSError):
-            while time.monotonic() - began < 5:
-                client.send(b"x" * 10_000)
-        assert time.monotonic() - began < 5
+        while not select.select([client.socket], [], [], 0.01)[0]:
+            assert time.monotonic() - began < 5
+            client.send(b"x" * 10_000)
+        assert client.ended()
         assert only_line(tmp_path / "log")["end"] == "complete"
 
 
