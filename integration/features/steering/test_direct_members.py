@@ -3,6 +3,8 @@
 import socket
 from concurrent.futures import ThreadPoolExecutor, wait
 
+import pytest
+
 from features.steering import scenes
 from lab import Host, wait_until
 from lab.steered import DIRECT, Flow, Steered, close, lost, servers_of
@@ -54,6 +56,7 @@ def test_members_use_the_vip_before_and_after_a_move(steered: scenes.Make) -> No
     close(flows + own_flows(lab, holder.host) + own_flows(lab, standby.host))
 
 
+@pytest.mark.slow
 def test_members_reach_each_others_servers_and_a_rolling_run_moves_steady_udp_flows(steered: scenes.Make) -> None:
     lab = start(steered, ["n1", "n2"])
     holder, [standby] = lab.holder(), lab.standbys()
