@@ -65,8 +65,6 @@ struct ElectorPlan: Sendable {
     tokens = configuration.keys.map {
       .init(secret: KeyDerivation.derive(.tunnel, from: $0, byteCount: SteeringTunnel.Token.secretByteCount))
     }
-    // Such addresses are gated by heartbeats alone.
-    let servesAsStandby: Bool = configuration.vips.contains { $0.servers == .standbys || $0.servers.areSteered }
     cluster = ClusterConfiguration(
       clusterName: configuration.clusterName, node: configuration.node, heartbeat: configuration.heartbeat,
       deadAfter: configuration.deadAfter, aloneAfter: configuration.aloneAfter,
@@ -83,7 +81,7 @@ struct ElectorPlan: Sendable {
             : Self.pathOfConnections(of: $0, configuration) != nil || offPath[$0.name] != nil,
           lease: $0.lease,
           addresses: Self.digest(of: $0), service: Self.service(of: $0, configuration),
-          hasOwnLink: $0.announcement == .arp && !configuration.interfaces.contains($0.interface) && !servesAsStandby,
+          hasOwnLink: $0.announcement == .arp && !configuration.interfaces.contains($0.interface),
           pauseTolerance: $0.announcement == .arp && $0.handover != .offers
             ? configuration.pauseTolerance ?? .zero : .zero)
       },

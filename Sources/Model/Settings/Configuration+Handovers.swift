@@ -23,10 +23,13 @@ extension Configuration {
   /// On a direct cable between two nodes, each loses its carrier when the other is switched off.
   private var carrierWarnings: [String] {
     guard let cluster, cluster.members.count == 2, let first = cluster.interfaces.first, cluster.interfaces.count == 1,
-      let vip = vips.first(where: { $0.interface != first })
+      let vip = vips.first(where: { $0.interface != first && $0.announcement != .arp })
+        ?? vips.first(where: { $0.interface != first })
     else { return [] }
+    let isProbed: Bool = vip.announcement == .arp && cluster.aloneAfter > .zero
+    let harm: String = isProbed ? "a failover takes 3 to 4 s" : "no node can hold it"
     return [
-      "VIP \(vip.name): no node can hold it while \(first) has no carrier, and a direct cable loses its carrier when the other node is powered off "
+      "VIP \(vip.name): \(harm) while \(first) has no carrier, and a direct cable loses its carrier when the other node is powered off "
         + "(add \(vip.interface) to cluster.interface)"
     ]
   }

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from lab import wait_until
-from lab.steered import cut_power
+from lab.steered import cut_power, ready_members
 
 
 def pair(stage):
@@ -37,6 +37,25 @@ def test_one_member_serves_without_the_cable_and_the_other_takes_over(stage):
     assert not any(agent.afloat("status").returncode == 0 for agent in agents)
     cut_power(holder)
     wait_until(lambda: is_served_by(cluster, standby), 15, "the takeover", every=0.2)
+
+
+def test_a_vip_that_both_members_serve_keeps_one_holder_and_survives_its_power_cut(stage):
+    cluster = stage.cluster(nodes=2, backends=1, start=False, second=True, heartbeat="100ms", interface="eth1",
+                            member=lambda node: node.second_address, vip_options={"interface": "eth0", "serve": "all"})
+    cluster.start()
+    wait_until(lambda: len(ready_members(cluster.agents[0])) == 2, 20, "two shares", every=0.2)
+    client = cluster.lan.client
+
+    def serves(agent):
+        return (client.run("curl", "-sfm1", f"http://{cluster.vip}/", check=False).returncode == 0
+                and client.neighbour(cluster.vip) == agent.host.mac())
+
+    pull(cluster, *cluster.agents)
+    time.sleep(6)
+    holder, standby = sorted(cluster.agents, key=lambda agent: agent.holder() != agent.name)
+    assert serves(holder) and standby.holder() != standby.name
+    cut_power(holder)
+    wait_until(lambda: serves(standby), 15, "the takeover", every=0.2)
 
 
 def test_a_holder_without_carrier_yields_to_a_member_that_has_one(stage):
