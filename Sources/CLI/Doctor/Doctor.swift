@@ -51,6 +51,8 @@ package struct Doctor: Sendable {
     var loaded = load(&findings)
     let name = loaded.flatMap { self.name($0.configuration, &findings) }
     if let name { loaded?.configuration.localize(for: name) }
+    let silence: TimeSpan = Bond.longestSilence(of: loaded?.configuration.cluster?.interfaces ?? [])
+    loaded?.configuration.bondSilence = silence
     let cluster = loaded.flatMap { loaded in
       name.flatMap { loaded.configuration.elector(node: $0, keys: loaded.keys) }
     }
@@ -310,15 +312,13 @@ package struct Doctor: Sendable {
     let measuring = try? Stalls.begin(duration)
     var heard = probing.listen(duration, network)
     let stalls = measuring?.wait() ?? []
-    let silence: TimeSpan = Bond.longestSilence(of: cluster.interfaces)
-    let deadAfter: Int = configuration?.cluster?.deadAfter(outlasting: silence) ?? cluster.deadAfter
     findings += BondLook.judge(
-      silence: silence, detection: cluster.heartbeat * Int64(deadAfter),
+      silence: configuration?.bondSilence ?? .zero, detection: cluster.heartbeat * Int64(cluster.deadAfter),
       shortestLease: (cluster.vips.compactMap(\.lease) + (cluster.services ?? []).map(\.lease)).min())
     let survivesPauses: Bool = cluster.vips.allSatisfy { $0.announcement == .arp || $0.servers == .leaseHolder }
     findings.append(
       Stalls.judge(
-        stalls, (cluster.heartbeat, deadAfter), pauseTolerance: survivesPauses ? cluster.pauseTolerance : nil))
+        stalls, (cluster.heartbeat, cluster.deadAfter), pauseTolerance: survivesPauses ? cluster.pauseTolerance : nil))
     let links = agent?.members.first { $0.isSelf }?.links ?? []
     for index in heard.members.indices {
       if let member = agent?.members.first(where: { $0.name == heard.members[index].name }) {

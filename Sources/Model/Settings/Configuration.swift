@@ -42,13 +42,6 @@ package struct Configuration: Equatable, Sendable {
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
 
-    /// The default detection time outlasts a bond's `silence`, as far as the limit of `dead_after` allows.
-    package func deadAfter(outlasting silence: TimeSpan) -> Int {
-      guard hasDefaultTiming else { return deadAfter }
-      return min(
-        max(deadAfter, Int((silence.nanoseconds - 1) / heartbeat.nanoseconds) + 1), Self.deadAfterRange.upperBound)
-    }
-
     static let deadAfterRange: ClosedRange<Int> = 2...100
   }
 
@@ -119,6 +112,10 @@ package struct Configuration: Equatable, Sendable {
   package var api = API()
   package var haproxy: HAProxy = HAProxy()
   package var apiGroupPosition: Position?
+  /// The VIPs, and the services by their slots' names, whose lease the file leaves to the default.
+  var defaultLeases: Set<String> = []
+  /// This machine's `Bond.longestSilence`. The default detection time and the default leases outlast it.
+  package var bondSilence: TimeSpan = .zero
   /// Hash of the file's bytes.
   package var digest: UInt64
   /// What is allowed and probably not meant: `pool "old" is not used by any listener`.
@@ -246,8 +243,10 @@ package struct Configuration: Equatable, Sendable {
     var elector: ElectorConfiguration = ElectorConfiguration(
       clusterName: cluster.name, node: node, interfaces: cluster.interfaces, transport: cluster.transport,
       group: cluster.group, keys: keys,
-      heartbeat: cluster.heartbeat, deadAfter: cluster.deadAfter, aloneAfter: cluster.aloneAfter,
+      heartbeat: cluster.heartbeat, deadAfter: ownDeadAfter(in: cluster), aloneAfter: cluster.aloneAfter,
       members: cluster.members, vips: vips, services: services.map(LeasedService.init), digest: digest)
+    for (index, vip) in vips.enumerated() { elector.vips[index].lease = ownLease(of: vip) }
+    for (index, service) in services.enumerated() { elector.services?[index].lease = ownLease(of: service) }
     elector.pauseTolerance = cluster.pauseTolerance
     return elector
   }

@@ -11,9 +11,12 @@ package enum LeaseAdvice {
   package static func condition(_ configuration: Configuration, stall: TimeSpan) -> Condition? {
     guard let heartbeat = configuration.cluster?.heartbeat else { return nil }
     let leases =
-      configuration.vips.compactMap { vip in vip.lease.map { ("VIP \(vip.name)", $0, Condition.Subject.vip(vip.name)) }
+      configuration.vips.compactMap { vip in
+        configuration.ownLease(of: vip).map { ("VIP \(vip.name)", $0, Condition.Subject.vip(vip.name)) }
       }
-      + configuration.services.map { ("service \($0.name)", $0.lease, Condition.Subject.service($0.name)) }
+      + configuration.services.map {
+        ("service \($0.name)", configuration.ownLease(of: $0), Condition.Subject.service($0.name))
+      }
     guard let (name, lease, subject) = leases.min(by: { $0.1 < $1.1 }) else { return nil }
     let needed = heartbeat * Reader.heartbeatsPerLease + stall
     guard lease < needed else { return nil }

@@ -51,6 +51,7 @@ extension Reader {
         add(field.keyPosition, "vips need a cluster", "add a `cluster:` section with the members, or remove `vips:`")
       }
     }
+    configuration.defaultLeases = defaultLeases(of: configuration, fields)
     fillServicePools(&configuration, references)
     if configuration.cluster?.adopt != nil, let field = fields["services"],
       let service = configuration.services.first(where: { $0.vip != nil })

@@ -1,5 +1,6 @@
 // The timing of members whose heartbeats use a bond.
 
+import Control
 import Doctor
 import Foundation
 import Kernel
@@ -21,12 +22,39 @@ struct BondTests {
 
   @Test(arguments: [("", 0, 3), ("", 200, 20), ("", 9_000, 100), ("profile: lan", 200, 3)] as [(String, Int64, Int)])
   func `only the default timing grows`(key: String, silence: Int64, expected: Int) throws {
+    #expect(try elector(cluster: key, silence: silence).deadAfter == expected)
+  }
+
+  @Test(
+    arguments: [
+      ("", 0, 120), ("", 200, 230), ("", 9_000, 1_000), ("heartbeat: 40ms", 0, 120), ("dead_after: 30", 200, 230),
+      ("profile: lan", 200, 120), ("profile: vm-fast", 200, 600), ("profile: vm-fast", 700, 730),
+    ] as [(String, Int64, Int64)])
+  func `only the default lease grows`(key: String, silence: Int64, expected: Int64) throws {
+    let made: ElectorConfiguration = try elector(cluster: key, silence: silence)
+    let (grown, written): (TimeSpan, TimeSpan) = (.milliseconds(expected), .milliseconds(150))
+    let ofVIPs: [TimeSpan?] = [nil, grown, written, grown, written]
+    #expect(made.vips.map(\.lease) == ofVIPs)
+    #expect(made.services?.map(\.lease) == [grown, written])
+  }
+
+  private func elector(cluster key: String, silence: Int64) throws -> ElectorConfiguration {
     let text = """
-      cluster: {name: c, interface: bond0, key: "file:k", members: {n1: 192.0.2.11, n2: 192.0.2.12}, \(key)}
-      vips: {web: {addresses: [192.0.2.100/24]}}
+      cluster: {name: c, interface: bond0, key: "file:k", members: {n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}, \(key)}
+      vips:
+        a: {addresses: [192.0.2.100/24]}
+        b: {addresses: [192.0.2.101/24], quorum: majority}
+        c: {addresses: [192.0.2.102/24], quorum: majority, lease: 150ms}
+        d: {addresses: [192.0.2.103/24]}
+        e: {addresses: [192.0.2.104/24]}
+      services:
+        c: {kind: unit, units: [one.service], vip: d}
+        d: {kind: unit, units: [two.service], vip: e, lease: 150ms}
       """
-    let cluster = try Configuration.parse(Array(text.utf8), file: "afloat.yaml").cluster
-    #expect(cluster?.deadAfter(outlasting: .milliseconds(silence)) == expected)
+    var configuration: Configuration = try Configuration.parse(Array(text.utf8), file: "afloat.yaml")
+    configuration.bondSilence = .milliseconds(silence)
+    let node: NodeName = try #require(NodeName("n1"))
+    return try #require(configuration.elector(node: node, keys: []))
   }
 
   @Test func `the doctor warns of a shorter detection time or lease`() {

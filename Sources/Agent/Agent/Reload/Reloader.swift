@@ -188,6 +188,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
       var loaded = try ConfigurationFiles.load(path, text: file, others: others)
       let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name, former: plan.node)
       loaded.configuration.localize(for: node)
+      loaded.configuration.bondSilence = Bond.longestSilence(of: loaded.configuration.cluster?.interfaces ?? [])
       try loaded.configuration.refuseUnusable(file: path, program: Files.faultOfProgram, group: Files.faultOfGroup)
       var next = try SupervisorPlan(loaded, node: node, directories: directories)
       try checkInterfaces(next)

@@ -42,6 +42,7 @@ struct StartingFile {
     node = try loaded.configuration.nodeName(
       option: options.node, hostname: Host.name, former: StoredName(in: options.stateDirectory).name)
     loaded.configuration.localize(for: node)
+    loaded.configuration.bondSilence = Bond.longestSilence(of: loaded.configuration.cluster?.interfaces ?? [])
     self.loaded = loaded
   }
 

@@ -31,9 +31,6 @@ extension SupervisorPlan {
       electorPath: try Self.helper("afloat-elector"), balancerPath: try Self.helper("afloat-balancer"),
       user: Privileges.serviceUser(), drainOnStop: configuration.balancer.stopTimeout)
     if let dns = configuration.dns, !dns.isWitness { plan.farewellToSites = min(dns.deadAfter * 3 / 10, .seconds(1)) }
-    if let cluster = configuration.cluster {
-      plan.elector?.deadAfter = cluster.deadAfter(outlasting: Bond.longestSilence(of: cluster.interfaces))
-    }
     plan.siteKeys = loaded.siteKeys
     plan.programEnvironment = [
       "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AFLOAT_NODE=\(node)",

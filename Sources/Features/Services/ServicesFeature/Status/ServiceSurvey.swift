@@ -48,7 +48,8 @@ package struct ServiceSurvey {
     }
     var shown = APIService(
       name: name, leader: leader?.text, term: serviceViews.term(of: name)?.counter,
-      leaseMilliseconds: APISources.milliseconds(service.lease), state: state, kind: service.kind.rawValue,
+      leaseMilliseconds: APISources.milliseconds(sources.configuration.ownLease(of: service)), state: state,
+      kind: service.kind.rawValue,
       vip: service.vip,
       since: since > 0 ? APITime(unixNanoseconds: since) : nil, paused: isPaused,
       acknowledgements: service.hasCopies ? registered?.acknowledgements : nil,
