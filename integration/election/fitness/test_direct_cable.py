@@ -5,7 +5,7 @@ import time
 import pytest
 
 from lab import wait_until
-from lab.steered import cut_power, ready_members
+from lab.steered import cut_power
 
 
 def pair(stage):
@@ -43,13 +43,13 @@ def test_a_vip_that_both_members_serve_keeps_one_holder_and_survives_its_power_c
     cluster = stage.cluster(nodes=2, backends=1, start=False, second=True, heartbeat="100ms", interface="eth1",
                             member=lambda node: node.second_address, vip_options={"interface": "eth0", "serve": "all"})
     cluster.start()
-    wait_until(lambda: len(ready_members(cluster.agents[0])) == 2, 20, "two shares", every=0.2)
     client = cluster.lan.client
 
     def serves(agent):
         return (client.run("curl", "-sfm1", f"http://{cluster.vip}/", check=False).returncode == 0
                 and client.neighbour(cluster.vip) == agent.host.mac())
 
+    wait_until(lambda: any(map(serves, cluster.agents)) and all(agent.holder() for agent in cluster.agents), 20, "a holder", every=0.2)
     pull(cluster, *cluster.agents)
     time.sleep(6)
     holder, standby = sorted(cluster.agents, key=lambda agent: agent.holder() != agent.name)
