@@ -131,6 +131,7 @@ int afloat_gate_load(const uint8_t *object, size_t count, struct afloat_gate **r
 }
 
 void afloat_gate_close(struct afloat_gate *gate) {
+  for (int family = 0; family < 2; family++) bpf_link__destroy(gate->connects[family]);
   bpf_object__close(gate->steering);
   bpf_object__close(gate->object);
   free(gate);

@@ -24,6 +24,8 @@ struct afloat_gate {
   // Of services' ports; without them where `ports_fault` is not 0.
   int ports, members, home, ports_fault;
   struct program sockets[directions], refusal;
+  // Of kernel/connect.bpf.h, by family; null unless attached. They end with this process.
+  struct bpf_link *connects[2];
 };
 
 int afloat_find_program(struct bpf_object *object, const char *name, struct program *program);

@@ -6,6 +6,7 @@
 #include <netlink/route/link/vxlan.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "Loaded.h"
@@ -29,12 +30,42 @@ static int prepare_maps(struct bpf_object *object, const struct bpf_object *earl
   return 0;
 }
 
-int afloat_gate_load_steering(struct afloat_gate *gate, const uint8_t *bytes, size_t count, int has_direct) {
+static const char *const connects[] = {TEXT(AFLOAT_DIRECT_CONNECT4), TEXT(AFLOAT_DIRECT_CONNECT6)};
+
+// The cookie of this network namespace, or 0 before Linux 5.14.
+static uint64_t own_cookie(void) {
+  uint64_t cookie = 0;
+  socklen_t size = sizeof cookie;
+  int probe = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (probe < 0) return 0;
+  int code = getsockopt(probe, SOL_SOCKET, SO_NETNS_COOKIE, &cookie, &size);
+  close(probe);
+  return code ? 0 : cookie;
+}
+
+// A failure leaves the choice of sources to the kernel, and kernel/own.bpf.h translates them.
+static void attach_connects(struct afloat_gate *gate, uint64_t home) {
+  uint32_t only = 0;
+  int root = afloat_open_cgroup_root();
+  if (root < 0) return;
+  int code = bpf_map_update_elem(afloat_gate_steering_map(gate, "direct_home"), &only, &home, BPF_ANY);
+  for (int family = 0; family < 2 && !code; family++) {
+    bpf_link__destroy(gate->connects[family]);
+    gate->connects[family] = bpf_program__attach_cgroup(bpf_object__find_program_by_name(gate->steering, connects[family]), root);
+  }
+  close(root);
+}
+
+// With a `home` of 0, the programs of kernel/connect.bpf.h are left out.
+static int load(struct afloat_gate *gate, const uint8_t *bytes, size_t count, int has_direct, uint64_t home) {
   LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = AFLOAT_GATE_NAME);
   struct bpf_object *object = bpf_object__open_mem(bytes, count, &options);
   if (!object) return -(errno ? errno : ENOMEM);
   struct afloat_gate next = *gate;
   int code = prepare_maps(object, gate->steering ? gate->steering : gate->object, has_direct);
+  for (int family = 0; family < 2; family++) {
+    bpf_program__set_autoload(bpf_object__find_program_by_name(object, connects[family]), home != 0);
+  }
   if (!code) code = bpf_object__load(object);
   if (!code) code = afloat_find_program(object, TEXT(AFLOAT_STEERING_INPUT), &next.ethernet[0]);
   if (!code) code = afloat_find_program(object, TEXT(AFLOAT_STEERING_OUTPUT), &next.ethernet[1]);
@@ -42,7 +73,13 @@ int afloat_gate_load_steering(struct afloat_gate *gate, const uint8_t *bytes, si
   bpf_object__close(code ? object : gate->steering);
   next.steering = object;
   if (!code) *gate = next;
+  if (!code && home) attach_connects(gate, home);
   return code;
+}
+
+int afloat_gate_load_steering(struct afloat_gate *gate, const uint8_t *bytes, size_t count, int has_direct) {
+  uint64_t home = has_direct && !gate->ports_fault ? own_cookie() : 0;
+  return home && !load(gate, bytes, count, has_direct, home) ? 0 : load(gate, bytes, count, has_direct, 0);
 }
 
 int afloat_gate_steering_map(const struct afloat_gate *gate, const char *name) {

@@ -11,13 +11,14 @@ import pytest
 
 from lab import wait_until
 from lab.lan import enter
-from support.steering.frames import TOKEN
+from support.steering.frames import TOKEN, UDP, mapped
 from support.steering.loader import compile_objects, link_loader
 from support.steering.programs import FOREVER, SEAT_RESPONSES, SLOTS, Node, Programs, Word
 
 DEVICE, PORT = b"afloat-vxlan", 7079
 # bpf_redirect_peer. Helpers are numbered in the order of their introduction.
 LAST_HELPER = 155
+IP_BIND_ADDRESS_NO_PORT = 24
 
 
 @pytest.fixture(scope="module")
@@ -61,7 +62,8 @@ class Member:
             return thread.submit(function, *arguments).result()
 
     def load(self, has_direct):
-        assert self.library.afloat_gate_load_steering(self.gate, self.steering, ctypes.c_size_t(len(self.steering)), has_direct) == 0
+        size = ctypes.c_size_t(len(self.steering))
+        assert self.call(self.library.afloat_gate_load_steering, self.gate, self.steering, size, has_direct) == 0
         assert self.call(self.library.afloat_gate_attach, self.gate, self.link) == 0
         # The second field of struct afloat_gate.
         self.programs = Programs(ctypes.c_void_p(ctypes.cast(self.gate, ctypes.POINTER(ctypes.c_void_p))[1]))
@@ -133,3 +135,29 @@ def test_probes_and_uploads_of_both_families_pass_the_tunnel(pair, underlay, mtu
                 server.settimeout(10)
                 client.sendall(bytes(range(256)) * 120)
                 assert stream.read(256 * 120) == bytes(range(256)) * 120
+
+
+@pytest.mark.parametrize("vip, kind", [("192.0.2.100", "address"), ("2001:db8::100", "address6")])
+def test_only_an_unbound_socket_of_the_agents_namespace_gets_its_address(pair, vip, kind):
+    member, other = pair
+    own = getattr(member.host, kind)
+    member.load(has_direct=True)
+    member.programs.guard(vip)
+    member.programs.maps["direct_binds"][mapped(vip) + (53).to_bytes(4) + struct.pack("=I", UDP)] = bytes(32)
+    member.programs.maps["direct_sources"][mapped(vip)] = mapped(own) + bytes(8)
+    other.host.run("sysctl", "net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")
+    for one in pair:
+        one.host.run("ip", "addr", "add", vip, "dev", "eth0", *["nodad"] * (":" in vip))
+
+    def source(host, port=53, bound=None):
+        with host.socket(socket.SOCK_DGRAM, family(vip)) as client:
+            if bound:
+                client.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
+                client.bind((bound, 0))
+            client.connect((vip, port))
+            return client.getsockname()[0]
+
+    assert source(member.host) == vip
+    member.programs.set(open=FOREVER)
+    assert source(member.host) == own
+    assert {source(member.host, port=54), source(member.host, bound=vip), source(other.host)} == {vip}

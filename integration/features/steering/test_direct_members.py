@@ -1,5 +1,6 @@
 """Members as clients of their own direct listeners, and as servers in a rolling run."""
 
+import itertools
 import json
 import socket
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -12,10 +13,14 @@ from lab.lan import _ip
 from lab.steered import DIRECT, Flow, Steered, close, lost, servers_of
 
 
-def own_flow(host: Host, vip: str, kind: socket.SocketKind) -> Flow:
+def own_flow(host: Host, vip: str, kind: socket.SocketKind, is_bound: bool) -> Flow:
+    """A socket that has a port before it connects gets the kernel's choice of a source."""
     channel = host.socket(kind, socket.AF_INET6 if ":" in vip else socket.AF_INET)
     channel.settimeout(10)
+    if is_bound:
+        channel.bind(("", 0))
     channel.connect((vip, DIRECT))
+    assert is_bound or channel.getsockname()[0] != vip
     channel.sendall(b"\n")
     server, peer, _ = channel.recv(200).decode().split()
     assert server == host.name or peer in (host.address, host.address6)
@@ -26,8 +31,8 @@ def own_flows(lab: Steered, host: Host) -> list[Flow]:
     """Each family and protocol reaches every server, also with more than fits a packet."""
     flows = []
     for vip in lab.vips:
-        for kind in socket.SOCK_DGRAM, socket.SOCK_STREAM:
-            some = list({flow.server: flow for flow in (own_flow(host, vip, kind) for _ in range(40))}.values())
+        for kind, is_bound in itertools.product((socket.SOCK_DGRAM, socket.SOCK_STREAM), (False, True)):
+            some = list({flow.server: flow for flow in (own_flow(host, vip, kind, is_bound) for _ in range(40))}.values())
             assert servers_of(some) == set(lab.direct)
             for size in 1452, 1453, 1473, 2456, 14_775:
                 scenes.assert_kept(some, f"{size} bytes by {kind.name} from {host.name} to {vip}", size)
@@ -56,6 +61,21 @@ def test_members_use_the_vip_before_and_after_a_move(steered: scenes.Make) -> No
     scenes.assert_kept(flows, "move")
     lab.afloat("drain", holder.name, "--deadline", "20s")
     close(flows + own_flows(lab, holder.host) + own_flows(lab, standby.host))
+
+
+def test_a_members_flows_outlast_an_address_outside_its_networks(steered: scenes.Make) -> None:
+    lab = start(steered, ["b1", "b2"])
+    holder, [standby] = lab.holder(), lab.standbys()
+    # With a prefix of its own, an IPv4 VIP is a primary address, and so the kernel's choice of a source.
+    lab.cluster.parts["vip_options"] = {"addresses": json.dumps([f"{lab.vips[0]}/32", f"{lab.vips[1]}/64"])}
+    lab.reload()
+    lab.move(holder)
+    wait_until(lambda: f"{lab.vips[0]}/32" in holder.host.run("ip", "address").stdout, 20, "the new prefix")
+    targets = [*lab.vips, f"::ffff:{lab.vips[0]}"]
+    flows = [own_flow(holder.host, vip, kind, False) for vip in targets for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM)]
+    lab.move(standby)
+    wait_until(lambda: not any(vip in holder.host.run("ip", "address").stdout for vip in lab.vips), 30, "the end of the addresses")
+    scenes.assert_kept(flows, "move")
 
 
 def test_members_reach_each_others_servers_and_a_rolling_run_moves_steady_udp_flows(steered: scenes.Make) -> None:

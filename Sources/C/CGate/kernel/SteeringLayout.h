@@ -40,5 +40,7 @@ enum afloat_node_word {
 #define AFLOAT_STEERING_INPUT afloat_gate_sin
 #define AFLOAT_STEERING_OUTPUT afloat_gate_sou
 #define AFLOAT_STEERING_TUNNEL afloat_tunnel
+#define AFLOAT_DIRECT_CONNECT4 afloat_connect4
+#define AFLOAT_DIRECT_CONNECT6 afloat_connect6
 // Maps whose names begin so have one entry until a listener has `mode: direct`.
 #define AFLOAT_DIRECT_MAPS "direct_"

@@ -1,4 +1,5 @@
 // The gate with steering in front of it. A member loads these programs only if a VIP needs them.
+#include "connect.bpf.h"
 #include "direct.bpf.h"
 #include "offers.bpf.h"
 #include "own.bpf.h"
