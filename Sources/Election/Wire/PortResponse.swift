@@ -19,9 +19,11 @@ package struct PortResponse: Equatable, Sendable {
   package let client: Endpoint
   /// The frame's sender.
   package let mac: UInt64
+  /// The largest segment that a SYN-ACK invites. Linux and Windows make it the first option.
+  package let segmentSize: Int?
 
-  package init(_ kind: Kind, server: Endpoint, client: Endpoint, mac: UInt64) {
-    (self.kind, self.server, self.client, self.mac) = (kind, server, client, mac)
+  package init(_ kind: Kind, server: Endpoint, client: Endpoint, mac: UInt64, segmentSize: Int? = nil) {
+    (self.kind, self.server, self.client, self.mac, self.segmentSize) = (kind, server, client, mac, segmentSize)
   }
 
   /// A "port unreachable" has these 16-bit values at these offsets.
@@ -37,8 +39,10 @@ package struct PortResponse: Equatable, Sendable {
       [0x12, 0x14].contains(flags)
     {
       let sequence: UInt32 = UInt32(body.number(at: 8, 4)) &- 1
+      let hasSize: Bool = body.count >= 24 && body.number(at: 12, 1) >> 4 > 5 && body.number(at: 20, 2) == 0x0204
       self.init(
-        .segment(sequence: sequence, isReset: flags == 0x14), server: packet.source, client: packet.target, mac: mac)
+        .segment(sequence: sequence, isReset: flags == 0x14), server: packet.source, client: packet.target, mac: mac,
+        segmentSize: hasSize ? Int(body.number(at: 22, 2)) : nil)
     } else if packet.transport == 17 {
       self.init(.datagram, server: packet.source, client: packet.target, mac: mac)
     } else if packet.transport == (isV4 ? 1 : 58), body.number(at: 0, 2) == (isV4 ? 0x0303 : 0x0104),

@@ -23,6 +23,12 @@ private let samples: [(String, PortResponse.Kind?)] = [
 ]
 
 struct PortResponseTests {
+  @Test(arguments: ["6012", "5012"]) func `only an option names the segment size`(lengthAndFlags: String) {
+    let head: String = "fab5455d0ddaae3b9b0db12d08004500002c0000400040060000\(v4)0035f00100000001c8471d60"
+    let frame = RecordedTests.bytes("\(head)\(lengthAndFlags)ffff0000000002042300")
+    #expect(PortResponse(frame: frame[...])?.segmentSize == (lengthAndFlags == "6012" ? 8_960 : nil))
+  }
+
   @Test(arguments: samples) func `a response is read only with all its ports`(text: String, kind: PortResponse.Kind?) {
     let frame = RecordedTests.bytes("fab5455d0ddaae3b9b0db12d\(text)")
     let response = PortResponse(frame: frame[...])

@@ -190,6 +190,9 @@ def test_all_members_show_the_faults_of_the_holder(steered: Make) -> None:
     for host in lab.lan.nodes + lab.lan.backends:
         host.run("ip", "link", "set", "eth0", "mtu", "1400")
     wait_for(lab)
+    for host in lab.lan.nodes + lab.lan.backends:
+        host.run("ip", "link", "set", "eth0", "mtu", "9000" if host.name == "b1" else "1500")
+    wait_for(lab, *(f"{holder.name} has a smaller MTU than tcp{family}/b1, and loses jumbo frames" for family in (4, 6)))
 
 
 def test_direct_flows_are_in_the_statistics(steered: Make) -> None:

@@ -6,6 +6,8 @@ package import Primitives
 package struct ProbeVerdict: Sendable {
   package enum Fault: Hashable, Sendable {
     case dead, largerMTU
+    /// A larger MTU that harms only clients with jumbo frames, since this voter passes ordinary ones.
+    case jumboFrames
     /// The checked UDP port is closed at the server's own address.
     case closed(UInt16)
     /// `stays`: no other server does better, so this one keeps its clients.
@@ -50,7 +52,9 @@ package struct ProbeVerdict: Sendable {
       let known: Set<ServerID> = before.admitted[key] ?? Set(table.servers.keys)
       admitted[key] = Set(table.servers.filter { known.contains($0.key) || Self.isTried($0.value, probes, links) }.keys)
     }
-    let hasDoubts = probes.hosts.values.contains { $0.evidence.values.contains { $0.fails || $0.isUnconfirmed } }
+    let hasDoubts = probes.hosts.values.contains { host in
+      host.hasLargerMTU || host.evidence.values.contains { $0.fails || $0.isUnconfirmed }
+    }
     guard hasDoubts else { return }
     let usable = states.servers.mapValues { Set($0.filter { $0.state.takesNewClients(weight: $0.weight) }.map(\.name)) }
     let silentPorts: [String: [String: UInt16]] = Self.silentPorts(of: pools, states)
@@ -66,8 +70,8 @@ package struct ProbeVerdict: Sendable {
           if isUsable { report(fault, of: server) }
         } else if isUsable, evidence[.neighbour]?.fails != true {
           candidates.append(Candidate(server: server, evidence: evidence.filter { questions.contains($0.key) }))
-          if evidence[.echo(server.address, size: ServerProbes.usualMTU)]?.fails == true {
-            report(.largerMTU, of: server)
+          if let host: ProbedHost = probes.hosts[server.address], host.hasLargerMTU {
+            report(host.link.mtu < ServerProbes.usualMTU ? .largerMTU : .jumboFrames, of: server)
           }
         }
       }

@@ -39,11 +39,19 @@ struct ProbedHost: Sendable {
   var responses: Set<ProbeQuestion> = []
   /// The responses that refuse a connection.
   var resets: Set<ProbeQuestion> = []
+  /// By SYN: the largest IP packet that the server has last invited.
+  var invitedSizes: [ProbeQuestion: Int] = [:]
   /// This round's questions, without their controls.
   private var asked: Set<ProbeQuestion> = []
   private var closedIn: [Endpoint: Int] = [:]
 
   init(link: ProbeLink) { self.link = link }
+
+  /// A SYN shows it in both families, but a UDP listener has only the echo.
+  var hasLargerMTU: Bool {
+    invitedSizes.values.contains { $0 > link.mtu }
+      || evidence.contains { if case .echo(_, .some) = $0.key { $0.value.fails } else { false } }
+  }
 
   func expectsResponse(to question: ProbeQuestion) -> Bool {
     if question == .neighbour || asked.contains(question) {
@@ -55,6 +63,7 @@ struct ProbedHost: Sendable {
   /// The questions to send. The controls go last, so a server's rate limit drops them first.
   mutating func beginRound() -> [ProbeQuestion] {
     evidence = evidence.filter { $0.key == .neighbour || plan.items[$0.key] != nil }
+    invitedSizes = invitedSizes.filter { plan.items[$0.key] != nil && evidence[$0.key]?.fails != true }
     let due: [ProbeQuestion: ProbePlan.Item] = plan.items.filter { question, item in
       let known: Evidence = evidence[question] ?? Evidence()
       let period: Int = known.responds ? item.period : known.fails ? item.failingPeriod : 1

@@ -69,7 +69,10 @@ package struct ServerProbes: Sendable {
     case .segment(let sequence, let isReset):
       guard let probe: Probe = pending[sequence], probe.question == .syn(response.server) else { return nil }
       pending[sequence] = nil
-      credit(probe, sender: response.mac)
+      if credit(probe, sender: response.mac), hosts[probe.server]?.plan.items[probe.question] != nil {
+        let headerByteCount: Int = response.server.address.family == .v4 ? 40 : 60
+        hosts[probe.server]?.invitedSizes[probe.question] = response.segmentSize.map { $0 + headerByteCount }
+      }
       guard isReset else { return probe }
       hosts[probe.server]?.resets.insert(probe.question)
     case .datagram:
@@ -87,9 +90,13 @@ package struct ServerProbes: Sendable {
 
   /// A server that lacks the VIP may route the probe to the holder, and then another server responds. An unknown sender counts,
   /// because the ports of a bond can have their own addresses.
-  private mutating func credit(_ probe: Probe, sender: UInt64) {
-    guard sender == probe.mac || sender != 0 && !hosts.values.contains(where: { $0.mac == sender }) else { return }
+  @discardableResult
+  private mutating func credit(_ probe: Probe, sender: UInt64) -> Bool {
+    guard sender == probe.mac || sender != 0 && !hosts.values.contains(where: { $0.mac == sender }) else {
+      return false
+    }
     hosts[probe.server]?.responses.insert(probe.question)
+    return true
   }
 
   /// The probes to send now. The caller has passed all waiting responses to `receive`.

@@ -97,6 +97,10 @@ struct DirectObserver {
             "cannot pass packets to \(names): the host does not respond on the link", "check its power and its network")
         case .largerMTU:
           add(.directMTUDiffers, .pool(pool), "has a smaller MTU than \(names), and loses large packets", sameMTU)
+        case .jumboFrames:
+          add(
+            .directMTUDiffers, .pool(pool), "has a smaller MTU than \(names), and loses jumbo frames from clients",
+            sameMTU, severity: .warning)
         case .unconfirmed(let vip):
           add(
             .directServerSilent, .pool(pool), "cannot confirm the VIP \(vip) on \(names): pings get no response",

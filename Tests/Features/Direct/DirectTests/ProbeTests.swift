@@ -31,6 +31,8 @@ private struct Link {
   var senders: [Int: Int] = [:]
   /// The first host resets SYNs at these addresses.
   var refusing: [IPAddress] = []
+  /// The first host names it in its responses to SYNs.
+  var segmentSize: Int?
   var everUsed: Set<Int> = []
 
   var faults: [ProbeVerdict.Fault: Set<String>] { verdict.faults["p"] ?? [:] }
@@ -85,7 +87,8 @@ private struct Link {
   }
 
   private mutating func receive(_ kind: PortResponse.Kind, from server: Endpoint, on host: Int, to client: Endpoint) {
-    _ = probes.receive(PortResponse(kind, server: server, client: client, mac: UInt64(senders[host] ?? host)))
+    let (mac, size): (UInt64, Int?) = (UInt64(senders[host] ?? host), host == 1 ? segmentSize : nil)
+    _ = probes.receive(PortResponse(kind, server: server, client: client, mac: mac, segmentSize: size))
   }
 }
 
@@ -252,6 +255,17 @@ struct ProbeTests {
     link.mtu = 1_400
     link.run { $1 == .echo(address(1), size: 1_500) }
     #expect(link.faults == [.largerMTU: ["s1"]])
+  }
+
+  @Test(arguments: [(1_500, 8_960, ProbeVerdict.Fault.jumboFrames), (1_400, 1_361, .largerMTU)])
+  func `a server's segment size shows a larger MTU`(mtu: Int, size: Int, fault: ProbeVerdict.Fault) {
+    var link = Link(asking: .syn(service))
+    (link.mtu, link.segmentSize) = (mtu, size)
+    link.run()
+    #expect(link.faults == [fault: ["s1"]] && link.used.count == 4)
+    link.segmentSize = mtu - 40
+    link.run()
+    #expect(link.faults.isEmpty)
   }
 
   @Test func `only lasting differences from a living voter count`() throws {
