@@ -203,6 +203,30 @@ pools:
     assert_kept([spare], "recovery")
 
 
+@pytest.mark.parametrize("fallback", ["", ", when_all_down: {pool: next}"], ids=["removed", "replaced"])
+def test_a_fallback_pool_serves_until_its_replacements_are_checked(steered: Make, fallback: str) -> None:
+    lab = steered(members=2, servers=3, serve="holder", direct=SERVERS[:3])
+    b1, b2, b3 = (f'{host.name}: "{host.address}:{DIRECT}"' for host in lab.lan.backends)
+
+    def load(pools: str) -> None:
+        binds = f'["{lab.vips[0]}:{DIRECT}"]'
+        for agent in lab.agents:
+            agent.write(lab.configuration().split("listeners:")[0] + f"listeners: {{app: {{bind: {binds}, mode: direct, pool: main}}}}\n"
+                        + f"pools: {{{pools}}}\n")
+            lab.afloat("reload", "--force", on=agent)
+
+    lab.lan.cut(lab.lan.backends[:1], lab.lan.nodes)
+    load(f"main: {{servers: {{{b1}}}, when_all_down: {{pool: spare}}}}, spare: {{servers: {{{b2}}}}}")
+    wait_until(lambda: lab.holder().server_states("spare") == {"b2": "up"}, 30, "the fallback")
+    wait_until(lambda: lab.holder().server_states("main") == {"b1": "down"}, 30, "the outage")
+    time.sleep(1)
+    with ThreadPoolExecutor(1) as pool:
+        change = pool.submit(load, f"main: {{servers: {{{b3}}}{fallback}}}" + (f", next: {{servers: {{{b3}}}}}" if fallback else ""))
+        # The timeout is below the first repetition of a SYN.
+        wait_until(lambda: lab.flow(SOURCES4[0], DIRECT, timeout=0.9).server == "b3" and change.done(), 30, "the new server")
+        change.result()
+
+
 def test_restarts(steered: Make) -> None:
     lab = steered(servers=3, serve="holder", direct=SERVERS[:3])
     wait_for_spread(lab, set(lab.direct), DIRECT)

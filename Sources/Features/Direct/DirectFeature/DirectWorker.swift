@@ -67,6 +67,7 @@ struct DirectWorker: ClusterReading {
 
   mutating func configure(_ configuration: Configuration) {
     if listeners != configuration.directListeners { asked = [] }
+    for pool in pools where !configuration.pools.contains(pool) { states.noteChange(of: pool.name, now: Clock.boot) }
     (listeners, pools, networksAt) = (configuration.directListeners, configuration.pools, Instant(nanoseconds: 0))
   }
 
@@ -214,9 +215,12 @@ struct DirectWorker: ClusterReading {
   private mutating func writeTables(of listeners: [DirectListener], _ view: NodeView, dead: Set<NodeName>, now: Instant)
     throws(SystemError)
   {
-    // The owners of servers change without a reload.
+    // The owners of servers change without a reload. The plan follows a reload late, so the rest comes from the configuration.
     let running = plan.balancer?.pools ?? []
-    let pools = pools.map { pool in running.first { $0.name == pool.name } ?? pool }
+    var pools: [PoolConfiguration] = self.pools
+    for (index, pool) in pools.enumerated() {
+      pools[index].servers = running.first { $0.name == pool.name }?.servers ?? pool.servers
+    }
     let (names, isAlone) = (poolNames(of: listeners), !otherVoters.isEmpty && otherVoters.isSubset(of: dead))
     let seen = view.balancer?.pools.filter { names.contains($0.name) }
     let believed = seen.map { checks.filter($0, of: pools, isAlone: isAlone, now: now) }

@@ -22,9 +22,11 @@ struct FallbackTests {
     scene.fallback = [server(2)]
     scene.see([server(1, .down)])
     scene.fallback = nil
-    scene.see([server(3, .starting)])
+    scene.states.noteChange(of: "p", now: at(0))
+    scene.see([server(1, .down)])
+    scene.see([server(3, .starting)], seconds: 1)
     #expect(scene.table?.weights == [id(2): 100])
-    scene.see([server(3, .down)])
+    scene.see([server(3, .down)], seconds: 1)
     #expect(scene.table?.weights == [:])
   }
 }
