@@ -5,6 +5,7 @@ package import Primitives
 extension GateDeadlines {
   private enum NodeWord: Int {
     case alive, own, tunnel, reached, present, mtu, token, otherToken
+    case stopped = 14
     case name = 16
     case addressFirst = 32
     case addressLast = 48
@@ -56,7 +57,8 @@ extension GateDeadlines {
     store(token.word, .seatToken, seat: seat)
   }
 
-  package func setPeers(reached: UInt16, present: UInt16) {
+  package func setPeers(reached: UInt16, present: UInt16, stopped: UInt16) {
+    store(UInt64(stopped), .stopped)
     store(UInt64(present), .present)
     store(UInt64(reached), .reached)
   }

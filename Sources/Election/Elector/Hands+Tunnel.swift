@@ -14,6 +14,8 @@ struct TunnelState: ~Copyable {
     var path = TunnelPath()
     var responseCount: UInt64
     var hasOurKey = true
+    /// Its heartbeats have ended as announced. The probes would notice that only seconds later.
+    var hasStopped: Bool = false
   }
 
   /// The other voters, by seat.
@@ -55,6 +57,7 @@ extension Hands {
     for seat in tunnel.seats.keys {
       let isAlive = ![.unheard, .dead].contains(snapshot.members[seat].state)
       tunnel.seats[seat]?.peer.note(isAlive: isAlive)
+      tunnel.seats[seat]?.hasStopped = !isAlive && snapshot.members[seat].draining
       if isAlive { tunnel.seats[seat]?.hasOurKey = snapshot.members[seat].hasOurKey }
     }
     tunnel.joinedVIPs = []
@@ -85,7 +88,8 @@ extension Hands {
     let isUnused =
       !tunnel.hasWorked && Clock.monotonic - startedAt > .seconds(1)
       && !plan.offeredVIPs.contains(where: \.servers.areSteered)
-    deadlines.setPeers(reached: reached, present: isUnused ? 0 : tunnel.mask(\.isPresent))
+    let stopped: UInt16 = tunnel.seats.reduce(0) { $1.value.hasStopped ? $0 | 1 << UInt16($1.key) : $0 }
+    deadlines.setPeers(reached: reached, present: isUnused ? 0 : tunnel.mask(\.isPresent), stopped: stopped)
     guard plan.hasTunnel != (reached != 0), plan.offeredVIPs.contains(where: { !$0.servers.areSteered }) else { return }
     plan = .varied(plan.configuration, hasTunnel: reached != 0)
     tellNode(.reconfigure(plan, revision: nil))

@@ -18,7 +18,7 @@ MEMBERS = ["192.0.2.1", "192.0.2.2", "2001:db8::3"]
 FLOWS = {"v4": Flow("198.51.100.1", "192.0.2.100"), "v6": Flow("2001:db8:1::1", "2001:db8::100")}
 # Servers' ids, which differ from all verdicts.
 A, B = 31, 32
-TABLE, SECOND = 9, 10**9
+TABLE, BIND, SECOND = 9, 5, 10**9
 TENTATIVE, ESTABLISHED, CLOSED = range(3)
 Pin = namedtuple("Pin", "server seen_at row phase is_copy")
 both_protocols = pytest.mark.parametrize("protocol", [TCP, UDP])
@@ -49,8 +49,8 @@ class Director:
 
     def bind(self, session=60, by_source=False):
         for protocol in TCP, UDP:
-            self.maps["direct_binds"][self.port(protocol, self.flow.port)] = words(TABLE, session * SECOND, by_source)
-            self.maps["direct_binds"][self.port(protocol, 0)] = words(0, 0, 0)
+            self.maps["direct_binds"][self.port(protocol, self.flow.port)] = words(TABLE, session * SECOND, by_source, BIND)
+            self.maps["direct_binds"][self.port(protocol, 0)] = words(0, 0, 0, 0)
 
     def server(self, server, down=False, member=0):
         self.maps["direct_servers"][words(TABLE, server)] = mapped(self.addresses[server]) + struct.pack("=QII", member, LINK, down)
@@ -154,6 +154,7 @@ def test_without_sessions_each_datagram_is_balanced(node, flow):
         assert len({node.send(flow.udp()) for _ in range(64)}) == 2 - by_source
         assert len({node.send(flow.tcp(SYN)) for _ in range(64)}) == 1
     assert not list(node.pins[UDP])
+    assert sum(struct.unpack("=Q", node.maps["direct_sent"][words(BIND, server)])[0] for server in (A, B)) == 128
 
 
 def test_flows_spread_by_port_or_only_by_address(node, flow):
@@ -216,6 +217,19 @@ def test_members_get_takes(node, gate, flow, protocol):
     assert (node.send(packet), node.count("unreachable")) == (DROP, 2)
     node.server(A, member=gate.node[SEAT_NAME])
     assert node.send(packet) == PASS
+
+
+@pytest.mark.parametrize("word, absent, segment", [(Node.STOPPED, 0b010, REDIRECT), (Node.REACHED, 0b100, DROP)])
+def test_datagrams_follow_the_table_until_their_member_is_back(node, gate, flow, word, absent, segment):
+    node.server(B, member=gate.node[SEAT_NAME + 1])
+    node.copy(UDP, B)
+    node.copy(TCP, B)
+    before, gate.node[word] = gate.node[word], absent
+    assert (node.send(flow.udp()), node.pin(UDP).server, node.count("flows")) == (A, B, 0)
+    result = gate.input(ethernet(flow.tcp()))
+    assert result.verdict == segment and result.device != LINK
+    gate.node[word] = before
+    assert gate.input(ethernet(flow.udp())).target == MEMBERS[1]
 
 
 @both_protocols

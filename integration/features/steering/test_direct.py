@@ -3,7 +3,8 @@
 import time
 
 from features.steering import scenes
-from lab.steered import DIRECT
+from lab import wait_until
+from lab.steered import DIRECT, SESSIONLESS, close
 
 
 def test_servers_see_the_client_and_flows_outlive_a_new_server_and_the_holder(steered):
@@ -12,6 +13,9 @@ def test_servers_see_the_client_and_flows_outlive_a_new_server_and_the_holder(st
     tcp, udp = lab.flows(100, DIRECT), lab.flows(100, DIRECT, udp=True)
     assert all(flow.peer == flow.source for flow in tcp + udp)
     scenes.assert_kept(udp[:20], "fragments", size=4000)
+    close(lab.flows(20, SESSIONLESS, udp=True))
+    wait_until(lambda: ("sessionless6", 10) in {(one["name"], one["requests"]) for one in lab.holder().query("top", "--once")["listeners"]},
+               10, "the count of datagrams")
     scenes.only_the_holder_claims_the_vip(lab, tcp)
 
     with lab.load(DIRECT):

@@ -97,6 +97,12 @@ def test_members_reach_each_others_servers_and_a_rolling_run_moves_steady_udp_fl
     scenes.wait_for_spread(lab, lab.names, DIRECT)
     close(own_flows(lab, holder.host) + own_flows(lab, standby.host))
 
+    flows = [flow for flow in lab.flows(20, DIRECT, udp=True) if flow.server == standby.name]
+    assert standby.stop() == 0
+    for flow in flows:
+        flow.server = holder.name
+    scenes.assert_kept(flows, "the first datagrams after a server's agent has stopped")
+
 
 @pytest.mark.slow
 def test_flows_leave_a_voter_that_fails_a_strict_requirement(steered: scenes.Make) -> None:

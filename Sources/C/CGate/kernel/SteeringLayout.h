@@ -28,6 +28,7 @@ enum afloat_node_word {
   AFLOAT_NODE_UNCLAIMED,
   AFLOAT_NODE_REJECTED,
   AFLOAT_NODE_THROTTLED,
+  AFLOAT_NODE_STOPPED,  // the seats whose heartbeats have ended as announced; their kernels may still respond to probes
   // One word for each seat.
   AFLOAT_SEAT_NAME = AFLOAT_SEATS,  // the hash of the member's name
   AFLOAT_SEAT_ADDRESS_FIRST = 2 * AFLOAT_SEATS,

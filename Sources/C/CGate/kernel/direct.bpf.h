@@ -7,7 +7,7 @@ enum { direct_page_rows = 256, direct_table_pages = 64 };
 // Twice the configuration's limits, because a reload adds entries before it removes any. A pool has a table for each family.
 enum { direct_bind_limit = 2 * 2 * 256, direct_table_limit = 2 * 2 * 32, direct_server_limit = direct_table_limit * 256 };
 // Beyond these limits the idlest entry is forgotten. A flow without a pin follows the table.
-enum { direct_tcp_limit = 262144, direct_udp_limit = 65536, direct_piece_limit = 4096 };
+enum { direct_tcp_limit = 262144, direct_udp_limit = 65536, direct_piece_limit = 4096, direct_sent_limit = 16384 };
 
 // An entry with port 0 says that the address has direct listeners of this protocol.
 struct direct_port {
@@ -17,8 +17,8 @@ struct direct_port {
 };
 
 struct direct_bind {
-  // `session` is in nanoseconds. With 0, UDP has no pins.
-  __u64 table, session, is_by_source;
+  // `session` is in nanoseconds. With 0, UDP has no pins, and `direct_sent` counts its datagrams under `id`.
+  __u64 table, session, is_by_source, id;
 };
 
 // `item` is a page's number or a server's id.
@@ -69,11 +69,22 @@ SPARSE_MAP(direct_servers, direct_server_limit, struct direct_key, struct direct
 MAP(direct_tcp, LRU_HASH, direct_tcp_limit, struct flow, struct direct_pin);
 MAP(direct_udp, LRU_HASH, direct_udp_limit, struct flow, struct direct_pin);
 MAP(direct_pieces, LRU_HASH, direct_piece_limit, struct datagram, struct direct_piece);
+// By a bind's id and a server's id.
+MAP(direct_sent, LRU_HASH, direct_sent_limit, struct direct_key, __u64);
 MAP(direct_counts, ARRAY, DIRECT_COUNTERS, __u32, __u64);
 
 INLINE void direct_count(__u32 index) {
   __u64 *counter = bpf_map_lookup_elem(&direct_counts, &index);
   if (counter) increment(counter);
+}
+
+INLINE void direct_count_sent(const struct direct_key *key) {
+  __u64 *counter = bpf_map_lookup_elem(&direct_sent, key), first = 1;
+  if (counter) {
+    increment(counter);
+  } else {
+    bpf_map_update_elem(&direct_sent, key, &first, BPF_NOEXIST);
+  }
 }
 
 // Signed, because another core may have stored a later time.
@@ -93,6 +104,11 @@ __noinline __u32 afloat_seat_of(__u64 name) {
   return AFLOAT_SEATS;
 }
 
+INLINE int is_absent(__u64 member) {
+  __u32 seat = afloat_seat_of(member);
+  return seat >= AFLOAT_SEATS || node_word(AFLOAT_NODE_STOPPED) >> seat & 1;
+}
+
 // Members of all versions must compute the same row. The cluster's seed is in the table.
 INLINE __u32 direct_row(const struct flow *flow, int is_by_source) {
   const __be32 *words = flow->client.word;
@@ -106,6 +122,8 @@ INLINE __u64 direct_server_of(const struct packet *packet, const struct direct_b
   void *pins = is_tcp ? (void *)&direct_tcp : (void *)&direct_udp;
   struct direct_key key = {.table = bind->table};
   struct direct_pin *pin = has_pins && !packet->is_opening ? bpf_map_lookup_elem(pins, &packet->flow) : 0;
+  // Nobody repeats a datagram, so it follows the table while its member is absent. The pin waits for the member's return.
+  int keeps_pin = 0;
   if (pin) {
     key.item = pin->server;
     struct direct_server *server = bpf_map_lookup_elem(&direct_servers, &key);
@@ -115,7 +133,8 @@ INLINE __u64 direct_server_of(const struct packet *packet, const struct direct_b
       pin->is_copy = 0;
       if (packet->is_closing) pin->phase = CLOSED;
       if (pin->phase == TENTATIVE) pin->phase = ESTABLISHED;
-      return key.item;
+      if (is_tcp || !server->member || !is_absent(server->member)) return key.item;
+      keeps_pin = 1;
     }
   }
   __u32 row = has_pins || bind->is_by_source ? direct_row(&packet->flow, bind->is_by_source) : bpf_get_prandom_u32();
@@ -125,10 +144,15 @@ INLINE __u64 direct_server_of(const struct packet *packet, const struct direct_b
   if (!page) return 0;
   struct direct_pin next = {.server = page->servers[row % direct_page_rows], .seen_at = now, .row = row};
   // A standby's kernel resets the responses to its probes, and those are no flows.
-  if (packet->is_error || packet->is_closing & flag_reset) return next.server;
+  if (keeps_pin || packet->is_error || packet->is_closing & flag_reset) return next.server;
   next.phase = !is_tcp ? ESTABLISHED : packet->is_closing ? CLOSED : TENTATIVE;
-  if (has_pins) bpf_map_update_elem(pins, &packet->flow, &next, BPF_ANY);
   if (counts) direct_count(DIRECT_FLOWS);
+  if (has_pins) {
+    bpf_map_update_elem(pins, &packet->flow, &next, BPF_ANY);
+  } else {
+    key = (struct direct_key){bind->id, next.server};
+    direct_count_sent(&key);
+  }
   return next.server;
 }
 

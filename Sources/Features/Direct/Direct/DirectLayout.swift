@@ -79,8 +79,8 @@ package struct DirectLayout: Equatable, Sendable {
   package var bindEntries: Entries {
     var entries: Entries = [:]
     for (port, bind) in binds where isStarting || !port.isUDP || tables[bind.table] != nil {
-      entries[port.words] = [bind.table.word, UInt64(bind.session.nanoseconds), bind.isBySource ? 1 : 0]
-      entries[port.withoutNumber.words] = [0, 0, 0]
+      entries[port.words] = [bind.table.word, UInt64(bind.session.nanoseconds), bind.isBySource ? 1 : 0, port.id]
+      entries[port.withoutNumber.words] = [0, 0, 0, 0]
     }
     return entries
   }

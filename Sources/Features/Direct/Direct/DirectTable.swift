@@ -21,7 +21,7 @@ package struct ServerPaths: Sendable {
   package var withdrawn: [String: Set<NodeName>] = [:]
   /// The leaving voters without heartbeats.
   package var stopped: Set<NodeName> = []
-  /// Voters that were reachable a moment ago. Their UDP flows wait for them.
+  /// Voters that were reachable a moment ago. Their UDP pins wait for them.
   package var expected: Set<NodeName> = []
   /// Pools of UDP listeners, if the tunnel runs over IPv6 and so cannot fragment.
   package var poolsWithoutVoters: Set<String> = []

@@ -16,6 +16,7 @@ package struct DirectPort: Hashable, Sendable {
   fileprivate let first, last, rest: UInt64
 
   package var words: [UInt64] { [first, last, rest] }
+  package var id: UInt64 { StableHash.combine(StableHash.combine(first, last), rest) }
   package var isUDP: Bool { rest >> 32 == Self.udp }
   var withoutNumber: Self { Self(first: first, last: last, rest: rest & ~0xffff_ffff) }
 }

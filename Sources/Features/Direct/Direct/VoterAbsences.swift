@@ -1,4 +1,4 @@
-// Decides how long UDP flows wait for a voter that is their server. A flow that moves loses its session, and never returns.
+// Decides how long UDP pins wait for a voter that is their server. Meanwhile the kernel sends the datagrams to other servers.
 
 package import Primitives
 

@@ -8,7 +8,7 @@ internal import Kernel
 struct DirectMaps {
   enum Counter: UInt64, CaseIterable { case flows, noServer, unreachable, earlyFragments }
 
-  private let tcp, udp, counts: KernelMap
+  private let tcp, udp, counts, sent: KernelMap
   /// Servers, pages, binds and sources. An entry refers only to the maps before its own.
   private var layers: [(map: KernelMap, written: DirectLayout.Entries)]
   private var written: DirectLayout?
@@ -18,12 +18,12 @@ struct DirectMaps {
   /// Nil until the programs are loaded.
   init?(_ controls: any ChildControls) throws(SystemError) {
     var maps: [KernelMap] = []
-    for name in ["tcp", "udp", "counts", "servers", "pages", "binds", "sources"].map({ "direct_\($0)" }) {
+    for name in ["tcp", "udp", "counts", "sent", "servers", "pages", "binds", "sources"].map({ "direct_\($0)" }) {
       guard let file = controls.directMap(named: name) else { return nil }
       maps.append(try KernelMap(file, name: name))
     }
-    (tcp, udp, counts) = (maps[0], maps[1], maps[2])
-    layers = maps[3...].map { ($0, [:]) }
+    (tcp, udp, counts, sent) = (maps[0], maps[1], maps[2], maps[3])
+    layers = maps[4...].map { ($0, [:]) }
   }
 
   /// Adds before it removes, so each packet finds a row's old server or its new one. False if nothing has changed.
@@ -49,6 +49,12 @@ struct DirectMaps {
 
   var counters: [Counter: UInt64] {
     Counter.allCases.reduce(into: [:]) { $0[$1] = counts.value(at: [$1.rawValue])?[0] }
+  }
+
+  func sentDatagrams() throws(SystemError) -> DirectLayout.Entries {
+    var entries: DirectLayout.Entries = [:]
+    try sent.scan { entries[Array($0)] = Array($1) }
+    return entries
   }
 
   func capacity(isUDP: Bool) -> Int { (isUDP ? udp : tcp).capacity }

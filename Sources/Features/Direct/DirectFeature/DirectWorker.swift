@@ -270,7 +270,7 @@ struct DirectWorker: ClusterReading {
       backlogs[peer] = backlog.isEmpty ? nil : backlog
     }
     tellDrains(result.flows)
-    counter.scan(pins, of: listeners, layout: layout, states: states, now: now)
+    counter.scan(pins, sent: try maps.sentDatagrams(), of: listeners, layout: layout, states: states, now: now)
     status.show(counter)
     published.figures.withLock { [new = status.figures] in
       ($0.listeners, $0.live, $0.totals) = (new.listeners, new.live, new.totals)

@@ -285,9 +285,21 @@ struct ProbeTests {
     var counter = FlowCounter()
     for isCopy in [true, false] {
       let pins = [(flow(1), pin(1, 0)), (flow(2), pin(1, 0, .closed)), (flow(3), pin(1, 0, isCopy: isCopy))]
-      counter.scan(pins, of: listeners, layout: scene.layout, states: scene.states, now: at(1))
+      counter.scan(pins, sent: [:], of: listeners, layout: scene.layout, states: scene.states, now: at(1))
       #expect(counter.listeners["l"]?.total == 2)
       #expect(counter.servers["p"]?["s1"]?.live == (isCopy ? 1 : 2))
+    }
+  }
+
+  @Test func `each datagram without a session counts once, also after the kernel has forgotten its count`() {
+    let (scene, bind) = (Scene([server(1)]), DirectListener.Bind(service, isUDP: true))
+    let listeners: [DirectListener] = [DirectListener(name: "l", bind: [bind], pool: "p")]
+    let steps: [(count: UInt64, total: UInt64)] = [(5, 5), (5, 5), (8, 8), (2, 10)]
+    var counter = FlowCounter()
+    for (count, total) in steps {
+      let sent: DirectLayout.Entries = [[DirectPort(bind).id, id(1).word]: [count], [0, id(1).word]: [99]]
+      counter.scan([], sent: sent, of: listeners, layout: scene.layout, states: scene.states, now: at(1))
+      #expect(counter.listeners["l"]?.total == total && counter.servers["p"]?["s1"]?.total == total)
     }
   }
 }
