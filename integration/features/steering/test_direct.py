@@ -14,7 +14,7 @@ def test_servers_see_the_client_and_flows_outlive_a_new_server_and_the_holder(st
     assert all(flow.peer == flow.source for flow in tcp + udp)
     scenes.assert_kept(udp[:20], "fragments", size=4000)
     close(lab.flows(20, SESSIONLESS, udp=True))
-    wait_until(lambda: ("sessionless6", 10) in {(one["name"], one["requests"]) for one in lab.holder().query("top", "--once")["listeners"]},
+    wait_until(lambda: ("sessionless6", 10) in {(one["name"], one["requests"]) for one in lab.holder().query("listeners")},
                10, "the count of datagrams")
     scenes.only_the_holder_claims_the_vip(lab, tcp)
 
