@@ -79,6 +79,17 @@ def test_a_holder_whose_replies_are_lost_hands_over(kind, family):
         assert f"handshakes of clients behind its router fail at {address}" in str(scene.nodes[0].query("events"))
 
 
+@pytest.mark.parametrize("verdict", ["drop", "reject with tcp reset"])
+def test_a_holder_that_admits_only_syns_hands_over(verdict):
+    with running(Scene) as scene:
+        scene.nodes[0].host.run(
+            "nft", "table inet wall { chain raw { type filter hook prerouting priority raw; tcp dport 80 notrack; };"
+            " chain in { type filter hook input priority 0; ct state established accept; tcp flags syn accept;"
+            f" tcp dport 80 {verdict}; }}; }}")
+        wait_until(lambda: scene.holders() == scene.nodes[1:2], 60, "the move", every=0.5)
+        assert "handshakes of clients behind its router fail" in str(scene.nodes[0].query("events"))
+
+
 def test_a_shared_fault_moves_the_vip_once_and_is_critical_until_its_repair():
     with running(Scene) as scene:
         moves = scene.moves()

@@ -8,6 +8,36 @@ private let vip = Endpoint("192.0.2.100:80")!
 private let group = ClientGroup(vip: "web", address: vip.address, port: 80, isRouted: true)
 private let (known, foreign): (UInt32, UInt32) = (0xcb00_7100, 0xc633_6400)
 
+private struct Step {
+  var round: Int
+  var kind: Segment.Kind = .other
+  var offset: UInt32 = 0
+  var length: UInt32 = 0
+  var received: UInt32 = 0
+}
+
+private func empty(_ rounds: Int..., offset: UInt32 = 0) -> [Step] { rounds.map { Step(round: $0, offset: offset) } }
+private func request(_ rounds: Int...) -> [Step] { [Step(round: 0)] + rounds.map { Step(round: $0, length: 90) } }
+
+private let ignoredClients: [String: [Step]] = [
+  "repeats its request": request(0, 0, 1, 3, 6, 13),
+  "repeats its request slowly": request(0, 2, 6, 14),
+  "waits for a greeting": empty(0, 2, 6, 14),
+  "is reset by the firewall": request(0) + [Step(round: 2, kind: .refusal)],
+]
+
+private let servedClients: [String: [Step]] = [
+  "gets a response": request(0) + [Step(round: 0, offset: 90, received: 500)],
+  "waits for a slow application": request(0),
+  "is idle": empty(0),
+  "is idle, and deferred": empty(0, 2),
+  "loses two segments, and waits": request(0, 1, 2),
+  "loses many segments": request(0, 1, 3, 6) + [Step(round: 6, offset: 90, received: 500)],
+  "probes a closed window": request(0) + empty(1, 3, 6, 13, offset: 89),
+  "responds to keepalive probes": empty(0, 2, 4, 6, 8, 10),
+  "sends keepalive probes": empty(0) + empty(2, 6, offset: .max),
+]
+
 private struct Site {
   enum Fate { case served, dropped, unheard, forged }
 
@@ -39,6 +69,23 @@ private struct Site {
       replies.append(Segment(.synAck, from: vip, to: client, sequence: 7))
       arrivals[round + Int(sequence % 8 / 7), default: []].append(
         Segment(.other, from: client, to: vip, sequence: sequence &+ 1, acknowledgement: fate == .served ? 8 : 9))
+    }
+  }
+
+  /// A client sends these segments after its SYN, each in its round.
+  mutating func play(_ steps: [Step], count: Int = 3, from hosts: Range<UInt32> = 0..<200) {
+    for _ in 0..<count {
+      let host = hosts.lowerBound + UInt32(random.next() % UInt64(hosts.count))
+      let client = Endpoint(address: IPAddress(v4: known + host), port: UInt16(random.next() >> 48))
+      arrivals[round, default: []].append(Segment(.syn, from: client, to: vip, sequence: .max - 5))
+      replies.append(Segment(.synAck, from: vip, to: client, sequence: 7))
+      for step in steps {
+        arrivals[round + step.round, default: []].append(
+          Segment(
+            step.kind, from: client, to: vip, sequence: (UInt32.max - 4) &+ step.offset,
+            acknowledgement: 8 + step.received,
+            length: step.length))
+      }
     }
   }
 
@@ -91,6 +138,30 @@ struct ClientWatchTests {
       $0.connect(.dropped, count: count)
     }
     #expect(site.readCount < site.round * FlowSample.segmentBudget * 3 / 2)
+  }
+
+  @Test(arguments: ignoredClients.keys.sorted(), [3, 50])
+  func `clients accuse if the host ignores their sequels, even beside a monitor that only connects`(
+    client: String, count: Int
+  ) {
+    var site = Site()
+    site.serve(count)
+    site.expect(fails: true, within: 20) {
+      $0.play(ignoredClients[client]!, count: count)
+      $0.play([Step(round: 0), Step(round: 0, kind: .reset)], count: 1, from: 200..<201)
+    }
+  }
+
+  @Test(arguments: servedClients.keys.sorted())
+  func `a served client outweighs ignored ones, and hides no later outage`(client: String) {
+    var site = Site()
+    site.serve(from: 0..<4)
+    site.expect(fails: false, within: 60) {
+      $0.play(servedClients[client]!, from: 0..<4)
+      $0.play(request(0, 1, 3, 6), from: 100..<200)
+    }
+    site.expect(fails: false, within: 20) { $0.play(servedClients[client]!, from: 0..<4) }
+    site.expect(fails: true, within: 20) { $0.connect(.dropped, count: 3, from: 0..<4) }
   }
 
   @Test func `refused clients accuse, unless no program listens`() {
@@ -215,6 +286,8 @@ struct ClientWatchTests {
       read(v4, tcp, [0xc2])
         == Segment(.syn, from: Endpoint("203.0.113.5:40000")!, to: vip, sequence: 258, acknowledgement: 3))
     #expect(read(v6, tcp, [0x18]) == Segment(.other, from: source, to: target, sequence: 258, acknowledgement: 3))
+    #expect(read(v4, tcp, [0x11])?.length == 1 && read(v4, tcp, [0x04])?.kind == .refusal)
+    #expect(read(Array(v6[..<5]), [120], Array(v6[6...]), tcp, [0x18])?.length == 100)
     #expect(read(v6, tcp, [0x14])?.kind == .reset && read(v4, tcp) == nil)
   }
 }

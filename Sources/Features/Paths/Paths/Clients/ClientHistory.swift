@@ -113,7 +113,7 @@ struct ClientHistory: Sendable {
     if gapsByPeriod.entries.isEmpty { recentGaps = [] }
   }
 
-  /// - Parameter realCount: so many of the failed clients repeat their SYNs, so they are no flood.
+  /// - Parameter realCount: so many of the failed clients repeat their segments, so they are no flood.
   func silenceNeeded(by failed: Set<IPAddress>, realCount: Int) -> Double {
     let others: [Double] = served.entries.filter { !failed.contains($0.key) }.map(\.value.value).sorted()
     let recentGap: Double = recentGaps.reduce(0, +) / Double(max(1, recentGaps.count))

@@ -19,7 +19,7 @@ package struct ClientWatch: Sendable {
     var retried: Int = 0
     var isFault: Bool = false
 
-    /// The clients that repeat their SYNs, unless a flood does so by chance. Late repeats look like new attempts.
+    /// The clients that repeat their segments, unless a flood does so by chance. Late repeats look like new attempts.
     var realCount: Int { retrying.count >= ClientWatch.fewestClients && retried * 4 >= attempts ? retrying.count : 0 }
   }
 
@@ -131,7 +131,9 @@ package struct ClientWatch: Sendable {
 
   private mutating func noteCompleted(_ handshakes: [Handshake], listens: (UInt16) -> Bool, now: Instant) {
     guard !handshakes.isEmpty else { return }
-    if let silence { history.noteRefused(silence.clients, retrying: silence.retrying, now: now) }
+    if let silence, !handshakes.allSatisfy(\.isLate) {
+      history.noteRefused(silence.clients, retrying: silence.retrying, now: now)
+    }
     history.noteServed(handshakes.map { group.identity(of: $0.client) }, now: now)
     (silence, faultCount, peers) = (nil, 0, peers.filter { !$0.value.isFailing })
     var visited: Set<UInt16> = []

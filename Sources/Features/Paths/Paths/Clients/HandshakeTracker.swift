@@ -1,4 +1,4 @@
-// Pairs each sampled SYN with its sequel. A client that sends anything but a SYN has heard our reply.
+// Pairs each sampled SYN with its sequel. A handshake is complete once this host's TCP has accepted that sequel.
 
 package import Primitives
 
@@ -8,16 +8,18 @@ package struct Handshake: Equatable, Sendable {
     /// The client has also acknowledged the number in our reply, so its address is not forged.
     case verified
     case unanswered
-    /// The client has also repeated its SYN, as real ones do and floods do not.
+    /// The client has also repeated its SYN or its sequel, as real ones do and floods do not.
     case retried
   }
 
   package let client: IPAddress
   package let target: Endpoint
   package let outcome: Outcome
+  /// The success is some seconds old, so it may precede an outage.
+  let isLate: Bool
 
-  package init(_ outcome: Outcome, of client: IPAddress, at target: Endpoint) {
-    (self.client, self.target, self.outcome) = (client, target, outcome)
+  package init(_ outcome: Outcome, of client: IPAddress, at target: Endpoint, isLate: Bool = false) {
+    (self.client, self.target, self.outcome, self.isLate) = (client, target, outcome, isLate)
   }
 
   package var hasFailed: Bool { outcome == .unanswered || outcome == .retried }
@@ -34,12 +36,13 @@ package struct HandshakeTracker: Sendable {
     let beganAt: Instant
     var reply: UInt32?
     var repeats: Int = 0
+    var sequel: Sequel?
+    var success: Handshake.Outcome = .completed
+    /// The SYN, or else the sequel, has counted as a failure.
     var isJudged: Bool = false
   }
 
-  /// A client repeats its SYN after one second. This time ends with the third round after the first SYN.
-  private static let timeout: TimeSpan = .milliseconds(1_400)
-  /// A later sequel goes unnoticed.
+  /// A later outcome goes unnoticed.
   private static let lifetime: TimeSpan = .seconds(8)
   /// Further SYNs count as lost segments.
   private static let maximumCount: Int = 4_096
@@ -66,11 +69,8 @@ package struct HandshakeTracker: Sendable {
       let flow: Flow = Flow(client: segment.source, target: segment.destination)
       if segment.kind == .syn {
         begin(flow, sequence: segment.sequence, now: now)
-      } else if let attempt: Attempt = attempts.removeValue(forKey: flow), segment.kind == .other,
-        segment.sequence &- attempt.sequence &- 1 <= UInt16.max
-      {
-        let isVerified: Bool = sent[flow] ?? attempt.reply == segment.acknowledgement &- 1
-        ended.append(Handshake(isVerified ? .verified : .completed, of: flow.client.address, at: flow.target))
+      } else if let outcome: Handshake.Outcome = follow(flow, segment, reply: sent[flow], now: now) {
+        ended.append(Handshake(outcome, of: flow.client.address, at: flow.target))
       }
     }
     let isWhole: Bool = isWhole && attempts.count < Self.maximumCount
@@ -80,12 +80,40 @@ package struct HandshakeTracker: Sendable {
       isWhole && sample.contains($0.key.client.port) && now - $0.value.beganAt < Self.lifetime
     }
     for (flow, sequence) in sent { attempts[flow]?.reply = sequence }
-    for (flow, attempt) in attempts where !attempt.isJudged && now - attempt.beganAt >= Self.timeout {
-      attempts[flow]?.isJudged = true
-      let outcome: Handshake.Outcome = Self.usualRepeats.contains(attempt.repeats) ? .retried : .unanswered
-      ended.append(Handshake(outcome, of: flow.client.address, at: flow.target))
+    return (ended + judgeSilentFlows(now: now), coverage)
+  }
+
+  private mutating func judgeSilentFlows(now: Instant) -> [Handshake] {
+    var ended: [Handshake] = []
+    for (flow, attempt) in attempts where !attempt.isJudged {
+      if let sequel: Sequel = attempt.sequel {
+        guard sequel.isSettled(now: now) else { continue }
+        attempts[flow] = nil
+        ended.append(Handshake(attempt.success, of: flow.client.address, at: flow.target, isLate: sequel.hasRepeated))
+      } else if now - attempt.beganAt >= Sequel.timeout {
+        attempts[flow]?.isJudged = true
+        let outcome: Handshake.Outcome = Self.usualRepeats.contains(attempt.repeats) ? .retried : .unanswered
+        ended.append(Handshake(outcome, of: flow.client.address, at: flow.target))
+      }
     }
-    return (ended, coverage)
+    return ended
+  }
+
+  /// Takes any segment but a SYN. A client that has failed may still succeed, as on a lossy line.
+  private mutating func follow(_ flow: Flow, _ segment: Segment, reply: UInt32?, now: Instant) -> Handshake.Outcome? {
+    guard var attempt: Attempt = attempts.removeValue(forKey: flow) else { return nil }
+    guard attempt.sequel != nil else {
+      (attempt.sequel, attempt.isJudged) = (Sequel(segment, after: attempt.sequence, now: now), false)
+      if reply ?? attempt.reply == segment.acknowledgement &- 1 { attempt.success = .verified }
+      if attempt.sequel != nil { attempts[flow] = attempt }
+      return nil
+    }
+    let result: Sequel.Result? = attempt.sequel?.take(segment, now: now)
+    if result == .accepted { return attempt.success }
+    let isNewFailure: Bool = result == .ignored && !attempt.isJudged
+    if isNewFailure { attempt.isJudged = true }
+    if result != .unknown { attempts[flow] = attempt }
+    return isNewFailure ? .retried : nil
   }
 
   private mutating func begin(_ flow: Flow, sequence: UInt32, now: Instant) {
