@@ -24,11 +24,11 @@ package struct ServicePorts: Sendable {
     }
   }
 
-  /// The services' ports at their VIPs, with both protocols. PostgreSQL's members test each other's ports themselves.
+  /// The services' ports at their VIPs, with both protocols.
   static func candidates(in plan: ClusterPlan) -> [VIPPort] {
     var all: [VIPPort] = []
     for vip in plan.cluster.vips {
-      for number in plan.services.filter({ $0.vip == vip.name && $0.kind != .postgresql }).flatMap(\.ports) {
+      for number in plan.services.filter({ $0.vip == vip.name }).flatMap(\.ports) {
         for isUDP in [false, true] {
           all += vip.addresses.map { VIPPort(vip.name, $0.address, TransportPort(number, isUDP: isUDP)) }
         }
