@@ -2,6 +2,7 @@
 
 internal import CLinux
 internal import Glibc
+package import Primitives
 
 package enum IPv6OnlySockets {
   /// Sockets on further pages count as dual-stack.
@@ -13,6 +14,15 @@ package enum IPv6OnlySockets {
   private static let attributeType: UInt16 = 11
   /// The size of `nlmsghdr` with `inet_diag_msg`, whose last field is the inode.
   private static let headByteCount: Int = 88
+
+  /// The listeners' endpoints, where a dual-stack socket has the wildcards of both families.
+  package static func listenersByFamily(isUDP: Bool) -> [Endpoint] {
+    let all: [(local: Endpoint, inode: UInt64)] = (try? ConnectionTable.sockets(isUDP: isUDP)) ?? []
+    let wildcards: [(local: Endpoint, inode: UInt64)] = all.filter { $0.local.address == .anyV6 }
+    let ipv6Only: Set<UInt64> = wildcards.isEmpty ? [] : inodes(isUDP: isUDP)
+    return all.map(\.local)
+      + wildcards.filter { !ipv6Only.contains($0.inode) }.map { Endpoint(address: .anyV4, port: $0.local.port) }
+  }
 
   /// Of the listening sockets. The set is empty if the kernel cannot list them.
   package static func inodes(isUDP: Bool) -> Set<UInt64> {

@@ -99,15 +99,20 @@ def test_a_port_must_come_to_be_open_at_the_vip(stage):
         wait_until(lambda: cluster.agreed() is n2, 10, "the VIP on n2")
 
 
-def test_only_a_dual_stack_socket_of_ipv6_is_open_at_an_ipv4_vip(stage):
-    cluster = require(stage, "{port: 53/udp, at_vip: yes}", nodes=2)
+@pytest.mark.parametrize("at_vip", ["yes", "no"])
+def test_only_a_dual_stack_socket_of_ipv6_is_open_at_an_ipv4_vip(stage, at_vip):
+    cluster = require(stage, f"{{port: 53/udp, at_vip: {at_vip}}}", nodes=2)
     n1, n2 = cluster.agents
     with n1.host.socket(socket.SOCK_DGRAM, socket.AF_INET6) as single, n2.host.socket(socket.SOCK_DGRAM, socket.AF_INET6) as dual:
         for one in (single, dual):
             one.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, one is single)
             one.bind(("::", 53))
         cluster.start()
-        wait_until(lambda: "only for IPv6" in (vip(n1).get("ineligible") or "") and vip(n1)["eligible"] == ["n2"], 20, "the cause")
+        if at_vip == "yes":
+            wait_until(lambda: "only for IPv6" in (vip(n1).get("ineligible") or "") and vip(n1)["eligible"] == ["n2"], 20, "the cause")
+        else:
+            wait_until(lambda: "port 53/udp is open only on ::" in n1.afloat("status").stdout, 40, "the cause", every=0.5)
+            wait_until(lambda: cluster.agreed() is n2 and vip(n1)["eligible"] == ["n1", "n2"], 10, "the VIP on n2")
 
 
 def test_a_strict_requirement_leaves_nobody(stage):

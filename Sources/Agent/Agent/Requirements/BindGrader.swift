@@ -24,18 +24,8 @@ package struct BindGrader: Sendable {
   static func readBinds(for vips: [VIPConfiguration]) -> Binds {
     var binds: Binds = [:]
     for (isUDP, ports) in Dictionary(grouping: Set(vips.flatMap(\.requiredPorts)), by: \.isUDP) {
-      let all: [Endpoint] = (try? ConnectionTable.listeners(isUDP: isUDP)) ?? []
-      for port in ports {
-        var bound: Set<IPAddress> = Set(all.filter { $0.port == port.number }.map(\.address))
-        // The kernel's table does not say whether an IPv6 socket takes IPv4 too.
-        if bound.contains(.anyV6), !bound.contains(.anyV4) {
-          let loopback: Endpoint = Endpoint(address: IPAddress(v4: 0x7f00_0001), port: port.number)
-          if isUDP || PortProbe.run([loopback], timeout: .milliseconds(100))[loopback] != .refused {
-            bound.insert(.anyV4)
-          }
-        }
-        binds[port] = bound
-      }
+      let all: [Endpoint] = IPv6OnlySockets.listenersByFamily(isUDP: isUDP)
+      for port in ports { binds[port] = Set(all.filter { $0.port == port.number }.map(\.address)) }
     }
     return binds
   }

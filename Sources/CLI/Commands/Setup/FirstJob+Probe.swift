@@ -71,13 +71,7 @@ extension FirstJob {
 
   /// A dual-stack socket gives the wildcards of both families.
   static func binds(of port: TransportPort) -> [IPAddress] {
-    let ipv6Only: Set<UInt64> = IPv6OnlySockets.inodes(isUDP: port.isUDP)
-    var all: [IPAddress] = []
-    for (local, inode) in (try? ConnectionTable.sockets(isUDP: port.isUDP)) ?? [] where local.port == port.number {
-      all.append(local.address)
-      if local.address == .anyV6, !ipv6Only.contains(inode) { all.append(.anyV4) }
-    }
-    return all
+    IPv6OnlySockets.listenersByFamily(isUDP: port.isUDP).filter { $0.port == port.number }.map(\.address)
   }
 
   /// The status names a program that does not listen at all.
