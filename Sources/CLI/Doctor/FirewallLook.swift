@@ -199,6 +199,7 @@ package enum FirewallLook {
         ))
     }
     return managed(findings, needed, firewall, host.ask)
+      + ListenerLook.redirected(ListenerLook.flows(of: file.listeners, cluster, interface: interface), by: firewall)
       + ListenerLook.unjudged(firewall, cluster, file.listeners, host.sockets)
   }
 

@@ -49,6 +49,19 @@ enum ListenerLook {
     return flows
   }
 
+  /// One warning for each listener whose clients NAT takes elsewhere, as for a container's published port.
+  static func redirected(_ flows: [FirewallFlow], by firewall: Firewall) -> [Finding] {
+    var named: Set<String> = []
+    return flows.compactMap { (flow: FirewallFlow) -> Finding? in
+      guard let rule: String = firewall.rule(translating: flow.packet), named.insert(flow.subject).inserted else {
+        return nil
+      }
+      return Finding(
+        .firewall, .warning, "\(rule) redirects \(flow.what)",
+        "remove that rule or exempt this address, unless these clients should bypass the listener")
+    }
+  }
+
   /// A VIP has the ports of its services and requirements, or else those of the program that it follows.
   static func flows(ofVIPs cluster: ElectorConfiguration, _ sockets: [ProgramSocket]) -> [FirewallFlow] {
     cluster.vips.flatMap { (vip: VIPConfiguration) -> [FirewallFlow] in

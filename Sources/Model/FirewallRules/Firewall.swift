@@ -226,7 +226,8 @@ package struct Firewall: Sendable {
     var drops: [String] = []
     /// Reaches the end, or returns.
     var fallsThrough = false
-    var translates: Bool = false
+    /// The first rule that gives it another destination, or may.
+    var translation: String?
     /// The keys of the chains that the packet enters, in order.
     var trail: [String] = []
   }
@@ -235,8 +236,17 @@ package struct Firewall: Sendable {
   package func mayTranslate(_ packet: FirewallPacket) -> Bool {
     var left: Int = Self.ruleLimit
     return (entries(for: packet, isNAT: true) + entries(for: packet)).contains {
-      follow($0, packet, depth: 0, &left).translates
+      follow($0, packet, depth: 0, &left).translation != nil
     } || left <= 0
+  }
+
+  /// The rule that gives a typical packet another destination.
+  package func rule(translating packet: FirewallPacket) -> String? {
+    var left: Int = Self.ruleLimit
+    for chain in entries(for: packet, isNAT: true) + entries(for: packet) {
+      if let rule: String = follow(chain, packet.typical, depth: 0, &left).translation { return rule }
+    }
+    return nil
   }
 
   /// The rule that drops a typical packet.
@@ -299,7 +309,9 @@ package struct Firewall: Sendable {
       case .accept: course.accepts = true
       case .drop: course.drops.append("\"\(rule.text)\" in \(chain.name)")
       case .return: course.fallsThrough = true
-      case .translate: (course.accepts, course.translates) = (true, true)
+      case .translate:
+        course.accepts = true
+        course.translation = course.translation ?? "\"\(rule.text)\" in \(chain.name)"
       case .jump(let key), .go(let key):
         guard depth < Self.depthLimit, let target = chains[key] else {
           goesOn = true
@@ -307,7 +319,7 @@ package struct Firewall: Sendable {
         }
         let within = follow(target, packet, depth: depth + 1, &left)
         course.accepts = course.accepts || within.accepts
-        course.translates = course.translates || within.translates
+        course.translation = course.translation ?? within.translation
         course.drops += within.drops
         course.trail += within.trail
         if within.fallsThrough {

@@ -124,6 +124,9 @@ package enum NFTables {
           rules.append(FirewallRule(conditions + match, verdict, text: text))
         }
       } else if let verdict = Self.verdict(expression, place) {
+        // A map of destinations leaves the packets alone for which it has no entry.
+        let target: JSONValue? = expression["dnat"] ?? expression["redirect"] ?? expression["tproxy"]
+        if (target?["addr"]?["map"] ?? target?["port"]?["map"]) != nil { conditions.append(.unknown) }
         rules.append(FirewallRule(conditions, verdict, text: text))
       } else if case .object(let fields) = expression, fields["queue"] != nil {
         rules.append(FirewallRule(conditions + [.unknown], .drop, text: text))

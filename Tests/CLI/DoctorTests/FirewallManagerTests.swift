@@ -94,6 +94,24 @@ import Testing
     #expect(try Self.judge(Self.firewalld(Self.afloat + [Self.port("tcp", 80)])).isEmpty)
   }
 
+  @Test(arguments: [
+    (port("tcp", 80, #"{"redirect": {"port": 8080}}"#), true),
+    (port("tcp", 80, #"{"dnat": {"addr": "192.0.2.21"}}"#), true),
+    (port("tcp", 81, #"{"redirect": {"port": 80}}"#), false),
+    (#"{"dnat": {"addr": {"map": {"key": \#(NFT.field("tcp", "dport")), "data": "@published"}}}}"#, false),
+  ])
+  func `a NAT rule that takes a listener's clients is a warning`(rule: String, isTaken: Bool) throws {
+    let table: String = #""family": "inet", "table": "nat""#
+    let json: String = """
+      {"nftables": [{"chain": {\(table), "name": "in", "type": "nat", "hook": "prerouting"}},
+        {"rule": {\(table), "chain": "in", "handle": 9, "expr": [\(rule)]}}]}
+      """
+    let found = try Self.judge(Firewall(try NFTables.read(json: Array(json.utf8), wording: "")))
+    let message =
+      #""rule 9" in chain in of table inet nat redirects client connections to listener web at 192.0.2.100:80"#
+    #expect(found.map(\.message) == (isTaken ? [message] : []) && found.allSatisfy { $0.level == .warning })
+  }
+
   @Test func `a trusted network hides a closed port only if it is the VIP's own`() throws {
     let other = try Self.judge(Self.firewalld(Self.afloat, sources: ["203.0.113.0": "trusted"]))
     #expect(other.map(\.level) == [.warning])
