@@ -26,8 +26,10 @@ private let ignoredClients: [String: [Step]] = [
   "is reset by the firewall": request(0) + [Step(round: 2, kind: .refusal)],
 ]
 
+private let respondedClient: [Step] = request(0) + [Step(round: 0, offset: 90, received: 500)]
+
 private let servedClients: [String: [Step]] = [
-  "gets a response": request(0) + [Step(round: 0, offset: 90, received: 500)],
+  "gets a response": respondedClient,
   "waits for a slow application": request(0),
   "is idle": empty(0),
   "is idle, and deferred": empty(0, 2),
@@ -220,7 +222,7 @@ struct ClientWatchTests {
     #expect(first.watch.verdict(now: first.now) == .fails && second.watch.verdict(now: second.now) == .passes)
     second.expect(fails: true, within: 6) { $0.connect(.dropped, count: 3) }
     #expect(second.watch.verdict(now: second.now) == .failsEverywhere)
-    second.serve()
+    second.expect(fails: false, within: 20) { $0.play(respondedClient) }
   }
 
   @Test func `hosts that were always denied do not accuse an idle member`() {
@@ -247,7 +249,7 @@ struct ClientWatchTests {
     var site = Site()
     site.serve(from: 0..<5)
     site.expect(fails: true, within: 8) { $0.connect(.dropped, count: 3, from: 0..<5) }
-    site.expect(fails: false, within: 1) { $0.connect(.served, count: 5, from: 0..<1) }
+    site.expect(fails: false, within: 1) { $0.play(respondedClient, count: 5, from: 0..<1) }
     site.expect(fails: true, within: 8) { $0.connect(.dropped, count: 3, from: 0..<5) }
   }
 
