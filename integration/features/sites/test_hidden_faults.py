@@ -33,7 +33,8 @@ def test_a_hang_on_the_holder_moves_the_vip_and_no_name(sites, process):
 
 
 def test_a_site_without_a_certificate_is_unhealthy_while_a_healthy_site_has_it(sites):
-    lab = sites(changes={"listeners": {"web": {"bind": ["*:80", "*:443"], "tls": {"certificates": ["www.pem"]}}}})
+    acme = {"contact": "ops@example.com", "names": ["shop.example.com"], "directory": "https://127.0.0.1:9/directory"}
+    lab = sites(changes={"listeners": {"web": {"bind": ["*:80", "*:443"], "tls": {"certificates": ["acme", "www.pem"], "acme": acme}}}})
     authority = pki.authority()
     for site, name in ((lab.berlin, "other.example.com"), (lab.helsinki, "*.example.com")):
         authority.issue(name).write(Path(site.agent.directory, "www.pem"))
@@ -47,6 +48,10 @@ def test_a_site_without_a_certificate_is_unhealthy_while_a_healthy_site_has_it(s
     lab.wait_for("helsinki")
     authority.issue("www.example.com").write(Path(lab.berlin.agent.directory, "www.pem"))
     lab.wait_for("berlin", timeout=30)
+    # A name that only ACME lists is reported, and moves no client.
+    assert "site berlin lacks a valid certificate for shop.example.com, which site helsinki has" in str(lab.berlin.agent.query("status"))
+    authority.issue("*.example.com").write(Path(lab.berlin.agent.directory, "www.pem"))
+    wait_until(lambda: "certificates_differ" not in str(lab.berlin.agent.query("status")), 30, "the condition's end", 0.2)
 
 
 @pytest.mark.parametrize("nodes", [1, 2])

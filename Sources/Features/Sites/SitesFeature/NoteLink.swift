@@ -10,11 +10,14 @@ internal import Sites
 
 struct NoteLink {
   private var exchange: NoteExchange
-  /// The certificates behind the two lists; nil after a reload.
+  /// The certificates behind the lists; nil after a reload.
   private var rows: [APICertificate]?
   /// Names without a TLS listener are in neither list.
   private var covered: [DNSConfiguration.Name] = []
   private var lacking: [DNSConfiguration.Name] = []
+  /// The same for the entries of `acme.names`. A lack of theirs is reported, but makes no site unhealthy.
+  private var coveredOrders: [NameID] = []
+  private var lackingOrders: [(name: String, id: NameID)] = []
   /// The first question of this speaker.
   private var askingSince: Instant?
 
@@ -39,15 +42,28 @@ struct NoteLink {
         lacking.append(name)
       }
     }
+    (coveredOrders, lackingOrders) = ([], [])
+    for listener in secure {
+      for name in listener.tls?.acme?.names ?? [] {
+        // The prefix keeps these apart from the DNS names, whose offers also promise a healthy site.
+        let id: NameID = NameID("acme \(name)")
+        if served[listener.name]?.isDisjoint(with: APICertificate.names(covering: name)) == false {
+          coveredOrders.append(id)
+        } else if !lacking.contains(where: { $0.alias == name }), !lackingOrders.contains(where: { $0.id == id }) {
+          lackingOrders.append((name, id))
+        }
+      }
+    }
   }
 
   mutating func step(_ setup: SiteKeeper.Setup, isSpeaker: Bool, now: Instant) {
     let plan = setup.plan
     askingSince = isSpeaker ? askingSince ?? now : nil
+    let names: [NameID] = lacking.map { NameID($0.fullName) } + lackingOrders.map(\.id)
     guard isSpeaker,
-      !lacking.isEmpty || !plan.dns.detours.isEmpty && plan.listeners.contains(where: { $0.mode == .tcp })
+      !names.isEmpty || !plan.dns.detours.isEmpty && plan.listeners.contains(where: { $0.mode == .tcp })
     else { return }
-    for note in exchange.questions(lacking: lacking.map { NameID($0.fullName) }, plan.terms, now: now) {
+    for note in exchange.questions(lacking: names, plan.terms, now: now) {
       guard let peer = plan.peers[note.to] else { continue }
       DatagramSocket.send(plan.sealed(note.bytes), from: setup.sockets.link, to: SocketAddress(peer))
     }
@@ -56,11 +72,11 @@ struct NoteLink {
   mutating func receive(
     _ note: SiteNote, from source: SocketAddress, _ setup: SiteKeeper.Setup, _ fitness: NameFitness?
   ) {
-    let (plan, covered) = (setup.plan, covered)
+    let (plan, covered, orders) = (setup.plan, covered, coveredOrders)
     // Behind NAT, the other sites never see a member's own address.
     let isPublic = plan.dns.sites.contains { $0.addresses.first == plan.dns.localAddresses.first }
     let reply = exchange.receive(
-      note, offers: { covered.filter { fitness?.judge($0).health == .fit }.map { NameID($0.fullName) } },
+      note, offers: { covered.filter { fitness?.judge($0).health == .fit }.map { NameID($0.fullName) } + orders },
       forwarder: isPublic ? plan.members[plan.node] : nil, plan.terms, now: Clock.boot)
     if let reply { DatagramSocket.send(plan.sealed(reply.bytes), from: setup.sockets.link, to: source) }
   }
@@ -72,6 +88,19 @@ struct NoteLink {
   }
 
   func forwarders(_ plan: SitePlan) -> [IPAddress] { exchange.forwarders(plan.terms) }
+
+  /// Names the ACME certificates that only another site has.
+  func condition(_ plan: SitePlan, now: Instant) -> Condition? {
+    let offered: [(name: String, site: SiteID)] = lackingOrders.compactMap { order in
+      exchange.site(offering: order.id, plan.terms, now: now).map { (order.name, $0) }
+    }
+    guard let site: SiteID = offered.first?.site else { return nil }
+    let names: [String] = offered.filter { $0.site == site }.map(\.name)
+    return Condition(
+      .certificatesDiffer, .site(plan.dns.site),
+      "site \(plan.dns.site) lacks a valid certificate for \(names.shortList), which site \(plan.name(of: site)) has",
+      remedy: "run `afloat certificates` to see why")
+  }
 
   /// By name.
   func obstacles(_ plan: SitePlan, now: Instant) -> [String: NameFitness.Judgement] {

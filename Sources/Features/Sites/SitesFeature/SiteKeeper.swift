@@ -27,6 +27,7 @@ final class SiteKeeper: AgentPart {
   let auditor: RecordAuditor
   let tenures: TenureStore
   let portWarnings = Mutex<[String]>([])
+  let certificateGap: Mutex<Condition?> = Mutex(nil)
   let mover = NameMover()
   let challenges: ChallengeLink
   let stateDirectory: String
@@ -150,6 +151,7 @@ final class SiteKeeper: AgentPart {
   func contribute(to sources: inout APISources) {
     sources.shown.dns = shown
     sources.conditions += sources.shown.dns?.conditions ?? []
+    if sources.shown.dns != nil, let gap = certificateGap.withLock({ $0 }) { sources.conditions.append(gap) }
     sources.warn(.sitesWarning, .dns, failure.withLock { $0 })
     sources.warn(.sitesWarning, .dns, updater.warning)
     sources.warn(.sitesWarning, .dns, auditor.warnings)

@@ -313,6 +313,7 @@ final class SiteLoop {
       plan.dns.sites.map(\.name).filter { running.node.link(to: SiteID($0), now: now).speaksOnlyVersion1 })
     keeper.mover.noteStandIns(plan.dns.names, standings)
     keeper.portWarnings.withLock { [warnings = dynamic.portWarnings] in $0 = warnings }
+    keeper.certificateGap.withLock { [gap = notes.condition(plan, now: now)] in $0 = gap }
     keeper.shown = shown
     for event in news.take(shown) {
       keeper.events.record(
