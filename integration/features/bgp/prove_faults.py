@@ -80,6 +80,17 @@ def test_a_holder_that_loses_a_default_route_gives_way(routed: Any) -> None:
     wait_for_ok(standby)
 
 
+def test_a_member_that_starts_without_the_default_route_of_the_others_is_named(routed: Any) -> None:
+    cluster = routed("bird", start=False, vip_options={"prefer": "[n1, n2, n3]"})
+    first, second, _ = cluster.agents
+    first.host.run("ip", "-6", "route", "del", "default")
+    cluster.start()
+    condition(second, "path_failing", "its default route")
+    cluster.announcer(other_than=first)
+    first.host.run("ip", "-6", "route", "add", "default", "via", first.host.sessions[1].router)
+    wait_for_ok(second)
+
+
 def test_a_node_whose_sessions_return_before_its_routes_leaves_the_vip_alone(routed: Any) -> None:
     cluster = routed("bird", vip_options={"prefer": "[n1, n2, n3]"})
     network, first = cluster.lan, cluster.agents[0]

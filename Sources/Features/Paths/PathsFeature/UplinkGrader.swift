@@ -1,5 +1,5 @@
-// Notices a dead link by the heartbeats, and a lost default route by the kernel's table. It sends nothing, so it ignores
-// `cluster.paths`.
+// Notices a dead link by the heartbeats, and a missing default route by the kernel's table. It sends nothing, so a loss counts
+// regardless of `cluster.paths`.
 
 internal import AgentKit
 internal import Control
@@ -15,6 +15,8 @@ struct UplinkGrader: Sendable {
   /// The result is by VIP. It is nil while no VIP has this check.
   mutating func round(_ plan: ClusterPlan, _ view: NodeView) -> [String: CheckFacts]? {
     let before: [String: [Checks: LossHistory]] = exchange(&histories, with: [:])
+    // No path check grades the routes of a BGP VIP, so the other members learn of these passes from here.
+    var routed: [String: Checks] = [:]
     let networks: HeartbeatNetworks? = plan.cluster.interfaces.count > 1 ? HeartbeatNetworks(of: view) : nil
     for vip in plan.cluster.vips where plan.cluster.isVoter && !plan.services.contains(where: { $0.vip == vip.name }) {
       func record(_ check: Checks, _ hasPassed: Bool?, isExpected: Bool = false) {
@@ -32,18 +34,27 @@ struct UplinkGrader: Sendable {
         guard let address: IPAddress = vip.addresses.first(where: { $0.address.family == family })?.address else {
           continue
         }
-        let isExpected: Bool = Self.checksOfHolder(vip.name, view).contains(.route(family))
-        record(.route(family), !DefaultRoute.isMissing(from: address), isExpected: isExpected)
+        let hasRoute: Bool = !DefaultRoute.isMissing(from: address)
+        record(.route(family), hasRoute, isExpected: Self.expectedChecks(vip, view).contains(.route(family)))
+        if hasRoute, vip.announcement == .bgp, plan.paths == .act {
+          routed[vip.name, default: []].formUnion(.route(family))
+        }
       }
     }
-    return histories.isEmpty && before.isEmpty ? nil : histories.mapValues(Self.facts)
+    var all: [String: CheckFacts] = histories.mapValues(Self.facts)
+    for (vip, checks) in routed { all[vip]?.good.formUnion(checks) }
+    return histories.isEmpty && before.isEmpty ? nil : all
   }
 
-  private static func checksOfHolder(_ vip: String, _ view: NodeView) -> Checks {
-    guard let status: VIPStatus = view.elector?.vips.first(where: { $0.name == vip }) else { return [] }
-    return view.elector?.grades(for: status).first { $0.member == status.holder }.map {
-      $0.grades.good.union($0.grades.bad)
-    } ?? []
+  /// The checks that apply to the holder, and with BGP those of any member.
+  private static func expectedChecks(_ vip: VIPConfiguration, _ view: NodeView) -> Checks {
+    guard let elector: ElectorStatus = view.elector,
+      let status: VIPStatus = elector.vips.first(where: { $0.name == vip.name })
+    else { return [] }
+    return Checks(
+      elector.grades(for: status).filter { $0.member == status.holder || vip.announcement == .bgp }.map {
+        $0.grades.good.union($0.grades.bad)
+      })
   }
 
   private static func facts(_ histories: [Checks: LossHistory]) -> CheckFacts {
