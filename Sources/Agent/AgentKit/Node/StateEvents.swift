@@ -18,6 +18,8 @@ package final class EventLog: EventSource {
 
   private struct Shown {
     var events: [APIEvent] = []
+    /// The clock at the recording of the last events. Those of earlier runs have no entry.
+    var readings: [ClockReading] = []
     /// Events that have left `events`.
     var droppedCount = 0
     /// Said by `status` while the log cannot be written.
@@ -46,10 +48,16 @@ package final class EventLog: EventSource {
 
   package var failure: String? { shown.withLock { $0.failure } }
 
-  /// Oldest first, at most `limit`, not older than `since`.
+  /// Oldest first, at most `limit`, not older than `since`. An event keeps its date, but also counts by the present clock.
   package func newest(_ limit: Int, since: APITime? = nil) -> [APIEvent] {
     shown.withLock { shown in
-      Array(shown.events.lazy.filter { event in since.map { event.time >= $0 } ?? true }.suffix(max(0, limit)))
+      guard let since else { return Array(shown.events.suffix(max(0, limit))) }
+      let (now, earlierCount): (ClockReading, Int) = (.now, shown.events.count - shown.readings.count)
+      let places: [Int] = shown.events.indices.filter { place in
+        let step: Int64 = place < earlierCount ? 0 : now.secondsStepped(since: shown.readings[place - earlierCount])
+        return shown.events[place].time.unixNanoseconds + max(0, step) * 1_000_000_000 >= since.unixNanoseconds
+      }
+      return places.suffix(max(0, limit)).map { shown.events[$0] }
     }
   }
 
@@ -74,10 +82,12 @@ package final class EventLog: EventSource {
     logger.log(level: level, "\(kind.replacing("_", with: " ")) \(subject): \(cause)", metadata: metadata)
     shown.withLock { shown in
       shown.events.append(event)
+      shown.readings.append(.now)
       // In blocks, so that the array is not shifted for every event.
       if shown.events.count > Self.maximumInMemory + 256 {
         shown.droppedCount += shown.events.count - Self.maximumInMemory
         shown.events.removeFirst(shown.events.count - Self.maximumInMemory)
+        shown.readings = shown.readings.suffix(Self.maximumInMemory)
       }
     }
     followers.wake()
