@@ -129,6 +129,7 @@ extension Condition {
     case agentWarning = "agent_warning"
     case agentUnreachable = "agent_unreachable"
     case clockSkew = "clock_skew"
+    case clockUnconfirmed = "clock_unconfirmed"
     case stateNotStored = "state_not_stored"
     case apiNotListening = "api_not_listening"
     case accessLogFailing = "access_log_failing"

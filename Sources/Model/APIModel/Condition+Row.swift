@@ -8,6 +8,9 @@ extension Condition.Code {
     /// While such a condition concerns a member, its alert neither fires nor ends.
     package let explainedBy: [Condition.Code]
 
+    /// Its own alert says that clients fail, so a milder condition with this code raises `degraded` instead.
+    package var isOutage: Bool { alerting.alert?.kind == "critical" }
+
     init(_ severity: Condition.Severity, _ alerting: Alerting = .general, explainedBy: [Condition.Code] = []) {
       (self.severity, self.alerting, self.explainedBy) = (severity, alerting, explainedBy)
     }
@@ -70,6 +73,8 @@ extension Condition.Code {
     case .rebootOverdue: Row(.degraded, .own(Alert("member_gone", "reboot", "the reboot of % is no longer overdue")))
     case .steeringFailing, .steeringNoShare:
       Row(.degraded, .ofMembers(Alert("configuration", "steering", "steering works on % again", delay: 30)))
+    case .clockSkew:
+      Row(.degraded, .ofMembers(Alert("configuration", "clock", "the clock of % no longer differs", delay: 30)))
     case .cloudFailing, .cloudContested, .cloudMoving:
       Row(.degraded, .own(Alert("configuration", "cloud", "the cloud follows VIP % again", delay: 30)))
     case .adoptionRunning, .servicePaused, .memberDrained, .serverDrained, .memberProblem: Row(.degraded, .never)
@@ -88,7 +93,7 @@ extension Condition.Code {
     case .bgpSlow, .bgpUnverified, .steeringThrottled, .directPinsFull, .multicastBlocked, .probeFailing,
       .faultRemembered,
       .configurationWarning, .configurationRefused, .configurationDiffers, .restartNeeded, .editReplaced,
-      .applyUnavailable, .switchNotInForce, .agentWarning, .agentUnreachable, .clockSkew, .stateNotStored,
+      .applyUnavailable, .switchNotInForce, .agentWarning, .agentUnreachable, .clockUnconfirmed, .stateNotStored,
       .apiNotListening, .accessLogFailing, .interfaceUnfenced, .gateWarning, .electorWarning, .leaseTooShort,
       .balancerWarning, .pageNotWarm, .serviceWarning, .zoneWarning, .sitesWarning, .certificateWarning,
       .certificateNameLost, .acmeFailing, .alertsFailing, .adoptionWarning, .unknown:

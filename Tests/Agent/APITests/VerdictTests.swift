@@ -198,6 +198,30 @@ import Testing
     #expect(sources.status.reasons.first == "pool app has no server that is up")
   }
 
+  @Test func `a pool that this node does not reach is critical only if clients meet that`() throws {
+    var sources = try healthy()
+    for index in 0...1 { sources.view.balancer!.pools[0].servers[index].state = .down }
+    sources.network.livePools = [n2: ["app"]]
+    #expect(sources.status.verdict == .critical)
+    sources.view.elector!.vips[0].holder = n3
+    #expect(sources.status.verdict == .critical)
+    sources.view.elector!.vips[0].holder = n2
+    #expect(sources.status.verdict == .degraded)
+    #expect(sources.status.reasons.first == "pool app has no server that is up for n1, but its clients go to n2")
+    for binds in [["192.0.2.11:80"], ["192.0.2.100:80", "192.0.2.11:80"]] {
+      sources.configuration.listeners[0].bind = binds.map { Endpoint($0)! }
+      #expect(sources.status.verdict == .critical)
+    }
+  }
+
+  @Test func `a pool that another member does not reach is critical only if its VIP leads there`() throws {
+    var sources = try healthy()
+    sources.network.deadPools = [.init(name: "app", holder: n2)]
+    #expect(sources.status.verdict == .degraded)
+    sources.view.elector!.vips[0].holder = n2
+    #expect(sources.status.verdict == .critical)
+  }
+
   @Test func `the pools that routes are switched to count, and no others`() throws {
     var sources = try healthy()
     let server = sources.view.balancer!.pools[0].servers[0]

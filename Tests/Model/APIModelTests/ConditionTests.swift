@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct Conditions {
   @Test func `come worst first and by topic, and a warning comes once`() {
-    let warning = Condition(.clockSkew, .node("n2"), "w")
+    let warning = Condition(.agentUnreachable, .node("n2"), "w")
     let all = [
       warning, Condition(.memberDead, .node("n3"), "m"),
       Condition(.serverDown, .server("s", of: "p"), "s"),

@@ -12,15 +12,23 @@ extension Verdict {
     let used = sources.poolsInUse
     for pool in sources.pools where used.contains(pool.name) {
       if let shortage = Self.shortage(of: pool, sources) {
-        add(shortage.code, shortage.subject, shortage.message)
+        if shortage.code == .poolOutage, let others: [NodeName] = membersServing(insteadOfThisNode: pool) {
+          add(
+            as: .degraded, .poolOutage, shortage.subject,
+            "\(shortage.message) for \(sources.node), but its clients go to \(others.map(\.text).shortList)",
+            nodes: [sources.node.text])
+        } else {
+          add(shortage.code, shortage.subject, shortage.message)
+        }
       } else {
         // Clients meet the holder's view of the servers, not this node's.
         for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
           let isCovered = Self.standIns(for: pool, sources).contains { standIn in
             !sources.network.deadPools.contains { $0.name == standIn && $0.holder == holder }
           }
+          let hasClients: Bool = membersWithClients(of: pool.name)?.contains(holder) ?? true
           add(
-            as: isCovered ? .degraded : .critical, .poolUnreachable, .pool(pool.name),
+            as: hasClients && !isCovered ? .critical : .degraded, .poolUnreachable, .pool(pool.name),
             "\(holder) holds a VIP but reaches no server of pool \(pool.name)",
             remedy: "run afloat pools on that node, and drain it if its network is at fault", nodes: [holder.text])
         }
@@ -41,6 +49,40 @@ extension Verdict {
           "server \(pool.name)/\(server.name) is down\(why)")
       }
     }
+  }
+
+  /// Nil unless all clients of the pool go to other members, and each of those reaches a server.
+  private func membersServing(insteadOfThisNode pool: APIPool) -> [NodeName]? {
+    // A server that is up here and takes no clients has weight 0 on every member.
+    guard !pool.servers.contains(where: { $0.state == .up || $0.state == .backup }),
+      let members: Set<NodeName> = membersWithClients(of: pool.name), !members.contains(sources.node),
+      members.allSatisfy({ sources.network.livePools[$0]?.contains(pool.name) == true })
+    else { return nil }
+    return members.sorted()
+  }
+
+  /// The members that hold or share a VIP which leads to the pool. Nil if clients may come to any member.
+  private func membersWithClients(of pool: String) -> Set<NodeName>? {
+    let configuration: Configuration = sources.configuration
+    let floating: [IPAddress] = configuration.vips.flatMap(\.addresses).map(\.address)
+    var binds: [IPAddress] = configuration.directListeners(using: [pool]).flatMap(\.bind).map(\.endpoint.address)
+    for listener in sources.switches.applied(to: configuration.listeners, configuration.pools)
+    where listener.pools.contains(where: { configuration.pools.standIns(behind: $0).contains { $0.name == pool } }) {
+      guard configuration.vips.contains(where: { listener.receives(at: $0) }),
+        listener.bind.allSatisfy({ $0.address.isUnspecified || floating.contains($0.address) })
+      else { return nil }
+      binds += listener.bind.map(\.address)
+    }
+    var members: Set<NodeName> = []
+    for vip in configuration.vips
+    where vip.addresses.contains(where: { one in binds.contains { $0.receives(at: one.address) } }) {
+      guard let elector: ElectorStatus = sources.view.elector,
+        let holder: NodeName = elector.vips.first(where: { $0.name == vip.name })?.holder
+      else { return nil }
+      members.insert(holder)
+      if vip.servers == .all { members.formUnion(elector.steering?.vips[vip.name]?.ready ?? []) }
+    }
+    return members.isEmpty ? nil : members
   }
 
   private mutating func judgeFailingServers(of pool: APIPool) {

@@ -67,6 +67,7 @@ package struct NetworkBook: Sendable {
       (seen.deadPools ?? []).map { NetworkFaults.DeadPool(name: $0, holder: node) }
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
+    faults.livePools = sights.compactMapValues { $0.serving?.livePools }
     let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }.filter {
       $0.isOpen || sights[$0.member]?.unprobedPorts?.contains($0.port) != true
     }

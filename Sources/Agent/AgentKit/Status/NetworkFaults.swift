@@ -26,6 +26,8 @@ package struct NetworkFaults: Equatable, Sendable {
   }
 
   package var deadPools: Set<DeadPool> = []
+  /// By voter: see `ServingState.livePools`.
+  package var livePools: [NodeName: [String]] = [:]
   /// Links between living members that work in one direction or in none. They make the verdict DEGRADED.
   package var links: [BrokenLink] = []
   /// By member that could not serve a VIP's clients: the reason.

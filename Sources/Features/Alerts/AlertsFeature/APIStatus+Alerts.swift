@@ -22,6 +22,7 @@ extension APIStatus {
     }
     for condition in conditions where condition.severity != .warning && !isStarting {
       switch condition.code.row.alerting {
+      case .own where condition.severity != .critical && condition.code.row.isOutage: break
       case .own(let alert): add(alert, String(condition.subject.rawValue.split(separator: "/").last ?? ""), condition)
       case .ofMembers(let alert):
         for member in members where condition.concerns(node: member.name) { add(alert, member.name, condition) }
@@ -54,7 +55,7 @@ extension APIStatus {
   private var degradedFacts: [Fact] {
     let absent: [String] = drains.map(\.node) + members.filter { $0.state == .dead }.map(\.name)
     let facts: [Fact] = conditions.filter {
-      $0.severity == .warning ? mayHideFault($0) : $0.code.row.alerting == .general
+      $0.severity == .warning ? mayHideFault($0) : $0.code.row.alerting == .general || $0.code.row.isOutage
     }.map { condition in
       let isOwn: Bool = [.agent, .process("elector"), .process("balancer")].contains(condition.subject)
       let (about, code): (String, String) = (

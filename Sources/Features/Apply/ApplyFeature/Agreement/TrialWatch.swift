@@ -22,7 +22,7 @@ struct TrialWatch: Sendable {
   private static let smallestSample: UInt64 = 20
   /// These degraded conditions mean that clients, or the members, have lost something.
   private static let ofClients: Set<Condition.Code> = [
-    .poolOnFallback, .processDown, .vipNoStandby, .cloudFailing, .bgpFailing,
+    .poolOutage, .poolOnFallback, .processDown, .vipNoStandby, .cloudFailing, .bgpFailing,
   ]
   private static let ofMembers: Set<Condition.Code> = [.memberDead, .memberRefused, .linkBroken]
 
