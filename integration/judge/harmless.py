@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import partial
 from random import Random
 
-from judge import firewalls, links
+from judge import firewalls, links, reports
 from judge.faults import both_ways, drop, is_cut_off
 from judge.network import filtering, inside, ip, is_filtered, pings
 from judge.rows import Disturbance, Environment, Row, Targets
@@ -24,6 +24,8 @@ LATE_PORT_SECONDS = 10
 SECONDS_BETWEEN_STEPS = 10
 # A round of probes and its two confirmations fall into this time.
 PROBE_SECONDS = 30
+# An earlier release only warns of a wrong clock, but repeats its peers' conditions.
+WRONG_CLOCK = ("DEGRADED clock_skew", "DEGRADED clock_skew member_problem", "DEGRADED member_problem")
 
 
 def limit_pings(scene: Scene, match: str, expected: range) -> bool:
@@ -116,7 +118,11 @@ def restart_with_clock(scene: Scene, node: Node, offset: int = 0) -> None:
     node.stop()
     set_clock(node, offset)
     scene.start_agent(node)
-    wait_until(scene.is_ok, 60, "the status OK after the restart", every=0.5)
+
+    def reports_only_clock() -> bool:
+        return bool(offset) and all(reports.status(one) in WRONG_CLOCK for one in scene.nodes)
+
+    wait_until(lambda: reports_only_clock() or scene.is_ok(), 60, "the status after the restart", every=0.5)
 
 
 def wrong_clock(scene: Scene, node: Node) -> Iterator[bool]:

@@ -32,7 +32,7 @@ import Testing
     #expect(warnings(skews(4, -4)).isEmpty)
     #expect(
       warnings(skews(700, -10)) == [
-        "the clock of n1 is 11 min ahead of this node's", "the clock of n2 is 10 s behind this node's",
+        "the clock of n1 is 11 min ahead of n3's", "the clock of n2 is 10 s behind n3's",
       ])
     #expect(warnings(skews(700, 700)) == ["the clock of n3 is 11 min behind the majority's"])
   }
@@ -73,6 +73,30 @@ import Testing
     let alone: ClusterTime = skews.time(at: reading())
     #expect(!alone.isOutvoted && alone.agreedUnixNanoseconds == reading().unixNanoseconds)
     #expect(alone.strictUnixNanoseconds == reading(ahead: 900).unixNanoseconds)
+  }
+
+  @Test func `end invitations by the stored time if a member starts alone before it`() {
+    var (before, after): (ClockSkews, ClockSkews) = (skews(900, 900), ClockSkews())
+    after.restore(unixNanoseconds: before.followMajority(now: reading()), now: reading())
+    let later: ClockReading = reading(after: 60)
+    let (alone, expected): (ClusterTime, Int64) = (
+      after.time(at: later), reading(ahead: 900, after: 60).unixNanoseconds
+    )
+    #expect(alone.strictUnixNanoseconds == expected && alone.agreedUnixNanoseconds == expected)
+    #expect(after.followMajority(now: later) == expected)
+    #expect(warnings(after) == ["the clock of n3 is 15 min behind the last majority's"])
+    after.note(n1, unixNanoseconds: reading().unixNanoseconds, now: reading())
+    #expect(after.followMajority(now: reading()) == reading().unixNanoseconds && warnings(after).isEmpty)
+  }
+
+  @Test func `are stored only if two agree, and an earlier or absurd stored time changes nothing`() {
+    var disputed: ClockSkews = skews(900, -900)
+    #expect(disputed.followMajority(now: reading()) == nil)
+    for stored in [reading(ahead: -900).unixNanoseconds, .max] {
+      var alone: ClockSkews = ClockSkews()
+      alone.restore(unixNanoseconds: stored, now: reading())
+      #expect(alone.time(at: reading()).strictUnixNanoseconds == reading().unixNanoseconds && warnings(alone).isEmpty)
+    }
   }
 
   @Test func `delay the failback to a starting member until a majority is known`() {

@@ -15,10 +15,12 @@ struct ClockGrader: Sendable {
   /// Call before the elector runs, so that its first heartbeat has the grade.
   init(_ cluster: Cluster) { grade(cluster) }
 
+  var isStarting: Bool { Clock.monotonic - startedAt < Self.startTime }
+
   mutating func grade(_ cluster: Cluster) {
     let plan: ClusterPlan = cluster.plan
     let facts: CheckFacts = cluster.time.facts(
-      memberCount: plan.cluster.members.count, isStarting: Clock.monotonic - startedAt < Self.startTime)
+      memberCount: plan.cluster.members.count, isStarting: isStarting)
     let all: [String: CheckFacts] = plan.cluster.vips.reduce(into: [:]) { $0[$1.name] = facts }
     if exchange(&told, with: all) != all { cluster.controls.setFacts(all, from: .clock) }
   }

@@ -31,7 +31,7 @@ package struct ClusterParts: Sendable {
     ]
     // A report that names a drain promises that every feature has heard of it, so the tracker comes last.
     let stepping = core + features + [drains, tracker]
-    reportLoop = ReportLoop(cluster, parts: stepping, tracker: tracker)
+    reportLoop = ReportLoop(cluster, parts: stepping, tracker: tracker, directory: directory)
     // The last part stops first, so a drill returns its VIP while everything still runs.
     parts = stepping + [reportLoop, DrillController(cluster)]
   }

@@ -1,5 +1,6 @@
 // The steps of a member: all parts act and fill in the report, which then goes to the other members.
 
+internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Kernel
@@ -17,11 +18,13 @@ actor ReportLoop: AgentPart, ClusterReading {
   private var keyIDs: [UInt32]
   private var reported: NodeReport?
   private var clockGrader: ClockGrader
+  private var clockStore: ClockStore
 
-  init(_ cluster: Cluster, parts: [any AgentPart], tracker: DrainTracker) {
+  init(_ cluster: Cluster, parts: [any AgentPart], tracker: DrainTracker, directory: String) {
     self.cluster = cluster
     self.parts = parts
     self.tracker = tracker
+    clockStore = ClockStore(cluster, directory: directory)
     clockGrader = ClockGrader(cluster)
     keyIDs = ReloadKeys.names(of: cluster.plan.cluster.keys)
   }
@@ -44,6 +47,7 @@ actor ReportLoop: AgentPart, ClusterReading {
     peers.link.heardPaths = (controls.view.elector?.members ?? []).reduce(into: [:]) { all, member in
       all[member.name] = member.paths.indices.filter { member.paths[$0].isHeard == true }
     }
+    clockStore.follow(cluster)
     clockGrader.grade(cluster)
     for part in parts { await part.step(&step) }
     step.report.keyIDs = keyIDs
@@ -78,6 +82,12 @@ actor ReportLoop: AgentPart, ClusterReading {
   func contribute(to sources: inout APISources) {
     let (skews, node) = (cluster.state.clockSkews, sources.node)
     sources.conditions += peers.link.conditions + skews.conditions(on: node, now: .now)
+    if skews.isAlone, !clockGrader.isStarting, plan.cluster.members.count > 1 {
+      sources.warn(
+        .clockUnconfirmed, .node(node.text),
+        "no other member has confirmed the clock of \(node): if it is late, expired invitations still work (check `date` there)"
+      )
+    }
     sources.clocksAhead = skews.ahead(of: .now)
     sources.electorsRunElsewhere = freshReports.contains { $0.key != node && $0.value.vipsHeld != nil }
   }

@@ -22,8 +22,27 @@ package struct ClockSkews: Sendable {
   }
 
   private var peers: [NodeName: Peer] = [:]
+  /// The clock of the last majority of two or more. One member's clock never gets here, or its error would outlast the correction.
+  private var agreed: ClockReading?
 
   package init() {}
+
+  /// True while no other member's clock is known.
+  package var isAlone: Bool { peers.isEmpty }
+
+  /// Takes the result of `followMajority` from before a restart, or forgets it with nil.
+  package mutating func restore(unixNanoseconds: Int64?, now: ClockReading) {
+    agreed = unixNanoseconds.flatMap {
+      Self.plausible.contains($0) ? ClockReading(unixNanoseconds: $0, boot: now.boot) : nil
+    }
+  }
+
+  /// Returns the time by the last majority's clock. A new majority may also set that clock back.
+  package mutating func followMajority(now: ClockReading) -> Int64? {
+    let time: ClusterTime = time(at: now)
+    if time.majorityCount > 1 { agreed = ClockReading(unixNanoseconds: time.strictUnixNanoseconds, boot: now.boot) }
+    return agreed.map { now.unixNanoseconds + $0.ahead(of: now).nanoseconds }
+  }
 
   package mutating func note(_ node: NodeName, unixNanoseconds: Int64, now: ClockReading) {
     guard Self.plausible.contains(unixNanoseconds) else { return }
@@ -40,16 +59,18 @@ package struct ClockSkews: Sendable {
 
   package func time(at now: ClockReading) -> ClusterTime {
     let absent: [Peer] = peers.values.filter { !$0.isConnected && now.boot - $0.last.boot < Self.memory }
-    return ClusterTime(now, others: Array(ahead(of: now).values), absent: absent.map { $0.ahead(of: now) })
+    return ClusterTime(
+      now, others: Array(ahead(of: now).values), absent: absent.map { $0.ahead(of: now) },
+      agreed: agreed?.ahead(of: now) ?? .zero)
   }
 
-  /// For `status` on `node`.
+  /// For `status` on `node`. A clock that differs by less than the tolerance only warns.
   package func conditions(on node: NodeName, now: ClockReading) -> [Condition] {
     func condition(_ subject: NodeName, _ ahead: TimeSpan, _ rest: String) -> Condition {
       let span: String = Elapsed.words(Double(abs(ahead.milliseconds)))
       return Condition(
-        .clockSkew, .node(subject.text),
-        "the clock of \(subject) is \(span) \(ahead > .zero ? "ahead of" : "behind") \(rest)",
+        as: abs(ahead.nanoseconds) < ClusterTime.tolerance.nanoseconds ? .warning : .degraded, .clockSkew,
+        .node(subject.text), "the clock of \(subject) is \(span) \(ahead > .zero ? "ahead of" : "behind") \(rest)",
         remedy: "run NTP on every node")
     }
     let time: ClusterTime = time(at: now)
@@ -58,9 +79,12 @@ package struct ClockSkews: Sendable {
         condition(node, .zero - time.offset, "the majority's: it ranks last for VIPs, and orders no certificates")
       ]
     }
+    if time.lag >= ClusterTime.tolerance {
+      return [condition(node, .zero - time.lag, "the last majority's: invitations expire by that clock")]
+    }
     let far: [NodeName: TimeSpan] = ahead(of: now).filter { abs($1.nanoseconds) >= Self.limit.nanoseconds }
     return far.sorted { $0.key < $1.key }.map {
-      condition($0.key, $0.value, "this node's: times in events and logs do not line up")
+      condition($0.key, $0.value, "\(node)'s: times in events and logs do not line up")
     }
   }
 }

@@ -4,18 +4,20 @@ package import Primitives
 
 package struct ClusterTime: Sendable {
   /// Clocks agree if they differ by less.
-  private static let tolerance: TimeSpan = .seconds(300)
+  package static let tolerance: TimeSpan = .seconds(300)
 
   private let own: ClockReading
   private let latest: TimeSpan
+  /// From this node's clock to the last majority's, if that one is later and no majority of two or more exists now.
+  package let lag: TimeSpan
   /// From this node's clock to the majority's, or without a majority of two or more to the latest known one.
   package let offset: TimeSpan
   /// The number of clocks that agree, or 0 if they are no majority of the known ones.
   package let majorityCount: Int
 
   /// The spans say how far other members' clocks are ahead. An absent member's clock may have been corrected since, so it only
-  /// supports a present one.
-  package init(_ own: ClockReading, others: [TimeSpan] = [], absent: [TimeSpan] = []) {
+  /// supports a present one. `agreed` is the clock of the last majority, which may have lost the time of a power cut.
+  package init(_ own: ClockReading, others: [TimeSpan] = [], absent: [TimeSpan] = [], agreed: TimeSpan = .zero) {
     let present: [TimeSpan] = others + [TimeSpan.zero]
     let supporting: [TimeSpan] = absent.filter { one in present.contains { Self.agree($0, one) } }
     let all: [TimeSpan] = (present + supporting).sorted()
@@ -25,7 +27,9 @@ package struct ClusterTime: Sendable {
     self.own = own
     latest = present.max() ?? .zero
     majorityCount = majority.isEmpty ? 0 : agreeing
-    offset = majority.isEmpty || agreeing == 1 ? (present + absent).max() ?? .zero : majority[majority.count / 2]
+    let isConfirmed: Bool = !majority.isEmpty && agreeing > 1
+    lag = isConfirmed ? .zero : max(agreed, .zero)
+    offset = isConfirmed ? majority[majority.count / 2] : (present + absent + [agreed]).max() ?? .zero
   }
 
   package var isDisputed: Bool { majorityCount == 0 }
@@ -35,7 +39,9 @@ package struct ClusterTime: Sendable {
   package var strictUnixNanoseconds: Int64 { own.unixNanoseconds + offset.nanoseconds }
 
   /// For the start of a permission, which one other clock must not prolong.
-  package var agreedUnixNanoseconds: Int64 { majorityCount > 1 ? strictUnixNanoseconds : own.unixNanoseconds }
+  package var agreedUnixNanoseconds: Int64 {
+    majorityCount > 1 ? strictUnixNanoseconds : own.unixNanoseconds + lag.nanoseconds
+  }
 
   /// This node's time, unless a majority contradicts it.
   package var trusted: ClockReading {

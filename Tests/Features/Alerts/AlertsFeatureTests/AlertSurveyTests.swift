@@ -67,6 +67,24 @@ import Testing
     #expect(found.sorted() == ["degraded/node/n1/host_problem", "degraded/node/n3/host_problem"])
   }
 
+  @Test func `an outage that no client meets is only degraded`() throws {
+    func keys(_ severity: Condition.Severity) throws -> [String] {
+      try problems { $0.conditions = [Condition(as: severity, .poolOutage, .pool("app"), "down")] }
+    }
+    #expect(try keys(.critical) == ["critical/pool/app"])
+    #expect(try keys(.degraded) == ["degraded/pool/app/pool_outage"])
+  }
+
+  @Test(arguments: [Int64(-300), 299, 300]) func `a clock that differs by five minutes is a problem`(_ ahead: Int64)
+    throws
+  {
+    let now: ClockReading = ClockReading(unixNanoseconds: 1_800_000_000_000_000_000, boot: Instant(nanoseconds: 0))
+    var skews: ClockSkews = ClockSkews()
+    skews.note(NodeName("n2")!, unixNanoseconds: now.unixNanoseconds + ahead * 1_000_000_000, now: now)
+    let found = try problems { $0.conditions = skews.conditions(on: $0.node, now: now) }
+    #expect(found == (ahead == 299 ? [] : ["configuration/clock/n2"]))
+  }
+
   @Test("an overdue reboot is a problem") func overdue() throws {
     let found = try problems {
       $0.conditions = [Condition(.rebootOverdue, .node("s1"), "late", nodes: ["s1"])]
