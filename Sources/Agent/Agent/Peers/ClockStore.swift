@@ -1,6 +1,7 @@
 // Keeps the majority's time on the disk, so a member that starts alone knows the earliest time that can be right.
 
 internal import AgentKit
+internal import Control
 internal import Dispatch
 internal import Kernel
 internal import Primitives
