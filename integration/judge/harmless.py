@@ -160,6 +160,6 @@ HARMLESS: dict[str, Row] = {
     "slight-loss": Disturbance(drop(both_ways("numgen random mod 100 < 1"), loses_some), targets=Targets.HOLDER),
     "late-port": Disturbance(late_port, may_alert=True, swaps_roles=True, targets=Targets.STANDBY),
     "wrong-clock": Disturbance(wrong_clock, may_alert=True, swaps_roles=True, targets=Targets.STANDBY),
-    "clock-step": Disturbance(step_clock, prepare=restart_with_clock),
+    "clock-step": Disturbance(step_clock, prepare=restart_with_clock, true_alerts=("configuration clock/",)),
     "port-switch": Disturbance(links.switch_ports, swaps_roles=True, has_downloads=True, has_default_timing=True, needs=Trait.BOND),
 }

@@ -131,7 +131,9 @@ class Procedure:
         if self.clients.outage(began):
             reactions.append(self.clients.summary(began))
         if not (disturbance and disturbance.may_alert):
-            reactions += [f"alert {one}" for one in scene.alerts(self.earlier_alerts if disturbance else 0) if one not in known]
+            alerts = scene.alerts(self.earlier_alerts if disturbance else 0)
+            true = disturbance.true_alerts if disturbance else ()
+            reactions += [f"alert {one}" for one in alerts if one not in known and not one.startswith(true)]
         if reports.count_events(self.holder, "vip_lost") > losses:
             reactions.append(f"{self.holder.name} lost the VIP")
 

@@ -64,6 +64,8 @@ class Disturbance(Row):
 
     change: Change
     may_alert: bool = False
+    # Alerts that begin with these words are true, and no false alarm.
+    true_alerts: tuple[str, ...] = ()
     # The VIP moves first, so that the standby outranks the holder.
     swaps_roles: bool = False
     # Downloads run during the change, because visits can miss an event of milliseconds.
