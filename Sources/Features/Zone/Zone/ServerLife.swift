@@ -65,9 +65,13 @@ package struct ServerLife: Sendable {
   /// Neither its agent nor its application gives a sign of life.
   var isAbsent: Bool { isSilent && (isLost || health == .unused) }
 
-  /// False while its machine may have ended before that moment. Without checks there is no such evidence to wait for.
-  func hasRun(since moment: Instant) -> Bool {
-    isSilent && health == .unused && !isLost || [lastHeard, lastPass].contains { $0 ?? moment > moment }
+  /// False while its machine may have ended before that moment.
+  func hasRun(since moment: Instant) -> Bool { [lastHeard, lastPass].contains { $0 ?? moment > moment } }
+
+  /// False while another machine may have its address. A server without checks is never lost, so only its agent can show this.
+  func ownsAddress(now: Instant) -> Bool {
+    if case .passing = health { return !isLost }
+    return !isLost && lastHeard.map { now - $0 < ZoneTiming.silence } == true
   }
 
   /// Whether its application has outlived its agent by this time.

@@ -9,6 +9,7 @@ import Zone
   let zone: ZoneDeskTests
   /// The applications that pass their checks.
   var serving: Set<UInt8> = [1, 2, 3]
+  var hasChecks: Bool = true
 
   init() throws { zone = try ZoneDeskTests() }
 
@@ -22,7 +23,7 @@ import Zone
       for server: UInt8 in 1...3 {
         let hasAddress = zone.desk.register.records[serial(server)]?.address.value != nil
         let health: ServerLife.Health =
-          !hasAddress ? .unused : serving.contains(server) ? .passing(at: zone.now) : .failing
+          !hasAddress || !hasChecks ? .unused : serving.contains(server) ? .passing(at: zone.now) : .failing
         zone.desk.observe(serial(server), health, now: zone.now)
       }
       each()
@@ -243,6 +244,30 @@ import Zone
     world.run.resume(skipping: false, now: world.now)
     proceed(&world, hearing: [1, 2, 3]) { $0.run.state == .stopped }
     #expect(world.order == before + ["a"])
+  }
+
+  @Test(arguments: [false, true]) func `without checks, a command needs the server's agent`(endsInDrain: Bool) throws {
+    var world: RollingWorld = try RollingWorld(timeout: .seconds(20))
+    hasChecks = false
+    pass(5, hearing: endsInDrain ? [1, 2, 3] : [2, 3])
+    world.now = zone.now
+    proceed(&world, hearing: endsInDrain ? [1, 2, 3] : [2, 3]) { $0.phases[0] == .draining }
+    world.machines["a"]?.emptyAt = zone.now + .seconds(8)
+    if endsInDrain { pass(2, hearing: [1, 2, 3]) }
+    world.now = zone.now
+    proceed(&world, hearing: [2, 3]) { $0.run.state == .stopped }
+    #expect(world.order.isEmpty)
+    world.run.resume(skipping: false, now: world.now)
+    proceed(&world, hearing: [1, 2, 3]) { !$0.run.state.isActive }
+    #expect(world.order == ["a", "b", "c"])
+  }
+
+  @Test func `a server that passes its checks gets the command without its agent`() throws {
+    var world: RollingWorld = try RollingWorld()
+    pass(5, hearing: [2, 3])
+    world.now = zone.now
+    proceed(&world, hearing: [2, 3]) { !$0.order.isEmpty }
+    #expect(world.order == ["a"])
   }
 
   @Test(arguments: [false, true]) func `a skip ends the drain of a lost server only`(isLost: Bool) throws {

@@ -213,7 +213,7 @@ package struct RollingRun: Sendable {
       (record.targets[index].skipCause, record.targets[index].wasLostEarly) = (Self.earlyLoss, true)
       enter(.admitting, index, now)
     // A reboot goes to the server's own agent, but a command goes to an address.
-    case .ours where !record.reboots && !sight.ownsAddress(since: watches[index].since):
+    case .ours where !record.reboots && !sight.ownsAddress(since: watches[index].since, now: now):
       guard sight.isLost else { return wait(index, "the command was not run", "its agent is unreachable", now) }
       enter(.failed, index, now, cause: Self.lateLoss)
     case .ours:

@@ -48,7 +48,9 @@ package struct RollingSight: Sendable {
   func hasRun(since moment: Instant) -> Bool { life?.hasRun(since: moment) ?? true }
 
   /// False while another machine may have its address.
-  func ownsAddress(since moment: Instant) -> Bool { hasRun(since: moment) && life?.isLost != true }
+  func ownsAddress(since moment: Instant, now: Instant) -> Bool {
+    hasRun(since: moment) && life?.ownsAddress(now: now) != false
+  }
 
   /// Nil if it is healthy. Only signs of life from after `moment` count.
   package func lack(after moment: Instant) -> String? {
