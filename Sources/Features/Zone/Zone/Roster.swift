@@ -54,8 +54,11 @@ package struct Roster: Sendable {
   func expired(after span: TimeSpan) -> [Serial] { servers.filter { $1.hasExpired(after: span) }.keys.sorted() }
 
   mutating func follow(_ record: ServerRecord, now: Instant) {
-    servers[record.serial, default: ServerLife(now: now)].isDrained =
-      record.drain.value.map { $0.isLeaving != true } ?? false
+    var drain: ServerLife.Drain = .absent
+    if let intent: DrainIntent = record.drain.value, intent.isLeaving != true {
+      drain = intent.endsByItself ? .forReboot : .plain
+    }
+    servers[record.serial, default: ServerLife(now: now)].follow(drain)
   }
 
   mutating func remove(_ serial: Serial) {
@@ -132,7 +135,7 @@ package struct Roster: Sendable {
   // MARK: Time
 
   /// Returns the servers that have just fallen silent.
-  mutating func sweep(now: Instant) -> [Serial] {
+  mutating func sweep(forgetAfter: TimeSpan?, now: Instant) -> [Serial] {
     let pause: TimeSpan = now - exchange(&lastSweep, with: now)
     // After a long pause the servers have given their connections up.
     if pause > Self.lateness {
@@ -164,7 +167,7 @@ package struct Roster: Sendable {
         verdicts.out.insert(serial)
       }
       let isExcused: Bool = isCoreCutOff || isOutage && life.isRecentLoss(now: now)
-      life.age(by: isExcused ? .zero : min(pause, Self.lateness), now: now)
+      life.age(by: isExcused ? .zero : min(pause, Self.lateness), forgetAfter: forgetAfter, now: now)
       servers[serial] = life
       if life.isLossDue { lose(serial, now: now) }
     }

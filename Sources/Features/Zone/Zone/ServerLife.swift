@@ -1,7 +1,9 @@
 // One server's life cycle, as one core member knows it. Reachability, health and drains are separate facts, and the stages follow
 // from them. Only a report of the server's own agent, to any member, leads back.
 //
-//   unreachable ──down──▶ lost ──undrained for `goneAfter`──▶ gone; undrained for `forget_after`: forgotten
+//   unreachable ──down──▶ lost ──`goneAfter`──▶ gone ──`forget_after`──▶ forgotten
+//
+// A rebooting server is drained and lost, so a drain delays the last two stages.
 
 package import Primitives
 
@@ -25,6 +27,15 @@ package struct ServerLife: Sendable {
     case unused
   }
 
+  enum Drain: Sendable {
+    /// It has no drain, or is leaving the zone.
+    case absent
+    /// A reboot may follow, or a termination.
+    case plain
+    /// It keeps its turn while it is registered, or an update that breaks the boot would take one server after another.
+    case forReboot
+  }
+
   package private(set) var contact: Contact = .awaited
   package private(set) var lastHeard: Instant?
   /// It has been both unreachable and down. Its address may be another machine's now, so passing checks prove nothing.
@@ -33,8 +44,7 @@ package struct ServerLife: Sendable {
   package private(set) var isLossDue: Bool = false
   /// It counts for no limit any more.
   package private(set) var isGone: Bool = false
-  /// Its record has a drain, and is expected to return from it.
-  var isDrained: Bool = false
+  private var drain: Drain = .absent
   /// An operator has taken it out of a pool.
   private var isTakenOut: Bool = false
   /// Observed only while it is silent.
@@ -49,7 +59,7 @@ package struct ServerLife: Sendable {
   private var fellAt: Instant?
   /// The last time at which another member said that it hears the agent.
   private var vouchedAt: Instant?
-  /// The time for which it has been absent and undrained, without the times at which the cause may have been here.
+  /// The time for which it has been absent with its present `drain`, without the times at which the cause may have been here.
   private var absence: TimeSpan = .zero
 
   init(now: Instant) { (since, deadline) = (now, now + ZoneTiming.arrival) }
@@ -77,20 +87,25 @@ package struct ServerLife: Sendable {
   /// Whether its application has outlived its agent by this time.
   func hasServedAlone(for span: TimeSpan) -> Bool { lastPass.map { $0 > since + span } ?? false }
 
-  private var isAbandoned: Bool { isAbsent && !isDrained && !isTakenOut }
+  private var isAbandoned: Bool { isAbsent && !isTakenOut }
 
   func isRecentLoss(now: Instant) -> Bool { fellAt.map { now < $0 + ZoneTiming.goneAfter } ?? false }
   func isOverdue(by span: TimeSpan, now: Instant) -> Bool { contact == .silent && now >= deadline + span }
-  func hasExpired(after span: TimeSpan) -> Bool { isAbandoned && absence >= span }
-  func isStranded(for span: TimeSpan, now: Instant) -> Bool { isAbsent && isDrained && now - since >= span }
+  func hasExpired(after span: TimeSpan) -> Bool {
+    isAbandoned && absence >= (drain == .absent ? span : max(span, ZoneTiming.longestReboot))
+  }
   func hasFailed(before moment: Instant) -> Bool { failingSince.map { $0 < moment } ?? false }
 
   // MARK: Events
 
   mutating func hear(now: Instant) {
-    let isDrained: Bool = isDrained
+    let drain: Drain = drain
     self = ServerLife(now: now)
-    (contact, lastHeard, deadline, self.isDrained) = (.heard, now, now + ZoneTiming.silence, isDrained)
+    (contact, lastHeard, deadline, self.drain) = (.heard, now, now + ZoneTiming.silence, drain)
+  }
+
+  mutating func follow(_ drain: Drain) {
+    if drain != self.drain { (self.drain, absence, goneAt) = (drain, .zero, nil) }
   }
 
   mutating func excuse(until: Instant) { deadline = max(deadline, until) }
@@ -123,9 +138,11 @@ package struct ServerLife: Sendable {
   }
 
   /// `span` of its silence has been its own fault.
-  mutating func age(by span: TimeSpan, now: Instant) {
+  mutating func age(by span: TimeSpan, forgetAfter: TimeSpan?, now: Instant) {
     absence = isAbandoned ? absence + span : .zero
     goneAt = isAbandoned ? goneAt ?? now + ZoneTiming.goneAfter : nil
-    isGone = goneAt.map { now >= $0 } ?? false
+    let turn: TimeSpan = min(forgetAfter ?? ZoneTiming.longestReboot, ZoneTiming.longestReboot)
+    let keepsTurn: Bool = drain == .forReboot || drain == .plain && absence < turn
+    isGone = !keepsTurn && goneAt.map { now >= $0 } == true
   }
 }

@@ -81,13 +81,6 @@ package struct ZoneDesk: Sendable {
   /// The servers that this member would forget by `forgetAfter`.
   package var expired: [Serial] { forgetAfter.map(roster.expired) ?? [] }
 
-  /// The servers that only a drain keeps from `forgetAfter`.
-  package func stranded(now: Instant) -> [NodeName] {
-    guard let forgetAfter else { return [] }
-    return roster.silent.filter { roster[$0]?.isStranded(for: forgetAfter, now: now) == true }
-      .compactMap { register.records[$0]?.name }.sorted()
-  }
-
   // MARK: The register
 
   /// Takes a write of another core member, or of an operator.
@@ -297,7 +290,7 @@ package struct ZoneDesk: Sendable {
 
   /// Call at the interval `ZoneTiming.sweep`.
   package mutating func sweep(now: Instant) {
-    for serial in roster.sweep(now: now) {
+    for serial in roster.sweep(forgetAfter: forgetAfter, now: now) {
       guard let record = register.records[serial] else { continue }
       effects.append(.event(.silent, record.name))
       loseFormerOwners(atAddressOf: record, now: now)

@@ -30,11 +30,11 @@ import Zone
     }
   }
 
-  func drain(_ server: UInt8, isLeaving: Bool = false, ends: Bool = false) {
+  func drain(_ server: UInt8, isLeaving: Bool = false, untilReboot: Bool = false, ends: Bool = false) {
     var (record, intent) = (
       zone.desk.register[zone.name(server)]!, DrainIntent(reason: "", sinceUnixNanoseconds: 0, by: "root")
     )
-    intent.isLeaving = isLeaving
+    (intent.isLeaving, intent.untilReboot) = (isLeaving, untilReboot)
     record.drain.set(ends ? nil : intent, WriteStamp(time: 9, author: zone.name(9)))
     zone.desk.merge(RegisterPart(records: [record]), now: zone.now)
   }
@@ -176,15 +176,40 @@ import Zone
     #expect(lost == [1])
   }
 
-  @Test func `a drained server that stays away for too long is reported`() {
-    zone.desk.forgetAfter = .seconds(60)
+  func isCounted(_ server: UInt8) -> Bool { zone.desk.counted.contains { $0.serial == serial(server) } }
+
+  @Test(arguments: [(600, 600), (7_200, 1_800), (nil, 1_800)] as [(Int64?, Int)], [false, true])
+  func `a server that is terminated while drained gives up its turn`(times: (Int64?, Int), hasChecks: Bool) {
+    (zone.desk.forgetAfter, self.hasChecks) = (times.0.map { TimeSpan.seconds($0) }, hasChecks)
     drain(1)
+    serving = [2, 3]
+    pass(times.1 - 10, hearing: [2, 3])
+    #expect(isCounted(1))
+    pass(20, hearing: [2, 3])
+    #expect(!isCounted(1))
+    pass(1, hearing: [1, 2, 3])
+    #expect(isCounted(1) && zone.desk.register[zone.name(1)]?.drain.value != nil)
+  }
+
+  @Test func `a drain delays expiry for the time of a slow reboot, and an announced reboot keeps its turn`() {
+    zone.desk.forgetAfter = .seconds(60)
+    drain(1, untilReboot: true)
     drain(2)
     serving = [2, 3]
+    pass(1_790, hearing: [3])
+    #expect(zone.desk.expired.isEmpty)
     pass(50, hearing: [3])
-    #expect(zone.desk.stranded(now: zone.now).isEmpty)
-    pass(15, hearing: [3])
-    #expect(zone.desk.stranded(now: zone.now) == [zone.name(1)] && zone.desk.expired.isEmpty)
+    #expect(zone.desk.expired == [serial(1)] && isCounted(1) && isCounted(2))
+  }
+
+  @Test func `the end of a drain restarts the time until expiry`() {
+    zone.desk.forgetAfter = .seconds(60)
+    drain(1)
+    serving = [2, 3]
+    pass(100, hearing: [2, 3])
+    drain(1, ends: true)
+    pass(50, hearing: [2, 3])
+    #expect(zone.desk.expired.isEmpty)
   }
 
   // MARK: Rolling runs
@@ -268,6 +293,21 @@ import Zone
     world.now = zone.now
     proceed(&world, hearing: [2, 3]) { !$0.order.isEmpty }
     #expect(world.order == ["a"])
+  }
+
+  @Test func `a run stops at a server that is forgotten instead of coming back`() throws {
+    var world: RollingWorld = try RollingWorld(timeout: .seconds(60))
+    world.machines["a"]?.isBroken = true
+    proceed(&world, hearing: [1, 2, 3]) { $0.phases[0] == .returning }
+    serving = [2, 3]
+    let began: Instant = zone.now
+    proceed(&world, hearing: [2, 3]) { _ in self.zone.now - began >= .seconds(10) }
+    world.machines["a"]?.hasLeft = true
+    world.proceed()
+    #expect(world.phases == [.failed, .waiting, .waiting])
+    world.run.resume(skipping: false, now: world.now)
+    world.proceed()
+    #expect(world.phases == [.skipped, .done, .done])
   }
 
   @Test(arguments: [false, true]) func `a skip ends the drain of a lost server only`(isLost: Bool) throws {

@@ -31,6 +31,8 @@ package struct RollingRun: Sendable {
     /// Its pool needs it, so it is undrained and waits for another turn.
     var isGivenBack = false
     var isOverdue: Bool = false
+    /// The run has acted on it, and it was without a sign of life at the last step.
+    var isMissing: Bool = false
     var retryAt: Instant?
     var rebootedAt: Instant?
     var healthySince: Instant?
@@ -146,7 +148,13 @@ package struct RollingRun: Sendable {
   private func has(_ phase: RollingTarget.Phase) -> Bool { record.targets.contains { $0.phase == phase } }
 
   private mutating func advance(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    // The action may have broken it, so `forget_after` must not lead the run on to the next server.
+    if sight.hasLeft, watches[index].isMissing {
+      return enter(.failed, index, now, cause: "it did not come back, and has been forgotten")
+    }
     if sight.hasLeft { return enter(.skipped, index, now, cause: "it has left the cluster") }
+    watches[index].isMissing =
+      record.targets[index].phase == .returning && sight.drain == .ours && sight.life?.isAbsent == true
     if let before = record.targets[index].boot, let boot = sight.boot, boot != before,
       record.targets[index].action == .begun
     {

@@ -4,7 +4,6 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Intents
-internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
 internal import Settings
@@ -40,15 +39,6 @@ final class ServerExpiry: AgentPart, ClusterReading {
     guard span != nil, nextCheck.withLock({ $0 }) <= step.now else { return }
     nextCheck.withLock { [now = step.now] in $0 = now + Self.interval }
     wakeUps.continuation.yield()
-  }
-
-  func contribute(to sources: inout APISources) {
-    let names: [String] = orders.core.zone.desk.stranded(now: Clock.monotonic).map(\.text)
-    guard !names.isEmpty else { return }
-    let message: String =
-      "cluster.forget_after spares these unreachable servers because they are drained, so they can block other drains: "
-      + "\(names.shortList) (run afloat forget NAME if the machine is gone)"
-    sources.warn(.zoneWarning, .zone, [message])
   }
 
   func receive(_ event: PeerEvent) {

@@ -4,13 +4,13 @@ package import APIModel
 package import AgentKit
 package import Intents
 package import Primitives
+internal import Zone
 
 package enum OverdueReboots {
-  /// Counts from the drain's deadline, and covers updates and a slow boot.
-  private static let minutes: Int64 = 30
-
   package static func conditions(_ drains: [NodeName: DrainIntent], _ clock: DrainClock, now: Instant) -> [Condition] {
-    let limit: TimeSpan = .seconds(60 * minutes)
+    // The time counts from the drain's deadline.
+    let limit: TimeSpan = ZoneTiming.longestReboot
+    let minutes: Int64 = limit.milliseconds / 60_000
     let overdue = drains.filter {
       $0.value.endsByItself && clock.elapsed(of: $0.key, now: now) >= limit + ($0.value.span ?? .zero)
     }
