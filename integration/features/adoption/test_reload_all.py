@@ -1,9 +1,11 @@
 """`reload --all` applies a file on every member or on none."""
 
+import time
 from pathlib import Path
 
 from lab import wait_until
 from lab.agent import keygen
+from lab.routed import frozen
 
 MORE = ["  mail: {addresses: [192.0.2.101/24]}"]
 
@@ -50,6 +52,14 @@ def test_a_file_is_applied_everywhere_or_nowhere(stage):
         write(cluster.configuration(vips=MORE, keys=keys))
         wait_until(lambda: n1.afloat("reload", "--all", "--check").returncode == 0, every=0.2)
         reload(status=0, vips=2)
+
+    # n1 waits for the frozen n3, so its reload never finishes.
+    with frozen([n3.process.pid]):
+        n1.host.start(f"{n1.programs}/afloat", "reload", "--all", "--check", "--socket", n1.socket, log="reload.log")
+        time.sleep(1)
+        n1.kill()
+    n1.start()
+    wait_until(lambda: n2.afloat("reload", "--all", "--check").returncode == 0, 30, "a reload by another member", every=0.5)
 
     n3.stop()
     last = cluster.configuration(keys="file:new.key")

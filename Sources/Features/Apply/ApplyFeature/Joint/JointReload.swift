@@ -13,6 +13,8 @@ package actor JointReload: AgentPart {
   package enum Command: Codable, Sendable {
     /// One step of a reload of all members.
     case reload(id: UInt64, JointReloadStep)
+    /// Refused while this member leads a reload. Older versions do not respond.
+    case confirmReloadEnded
   }
 
   /// After this long a member takes part in another reload, although the leader has not finished.
@@ -66,11 +68,18 @@ package actor JointReload: AgentPart {
   }
 
   package nonisolated func receive(_ event: PeerEvent) {
-    guard case (.reload(let id, let step), let reply)? = event.command(Command.self) else { return }
-    asked.continuation.yield(Asked(step: step, id: id, leader: event.peer, reply: reply))
+    guard let (command, reply) = event.command(Command.self) else { return }
+    switch command {
+    case .reload(let id, let step): asked.continuation.yield(Asked(step: step, id: id, leader: event.peer, reply: reply))
+    case .confirmReloadEnded: reply.send(after: { await self.confirmEnd() })
+    }
   }
 
   // MARK: Leading
+
+  private func confirmEnd() -> ChannelAnswer {
+    isLeading ? .refusal(Refusal(.unavailable, "the reload is under way")) : .recorded(digest: 0)
+  }
 
   func reloadAll(_ request: APIJointReloadRequest, _ reloader: any ConfigurationControl) async throws
     -> APIJointReloadAnswer
@@ -156,6 +165,7 @@ package actor JointReload: AgentPart {
   {
     switch step {
     case .prepare(let isForced):
+      await releaseEndedPart(for: leader)
       let file = try contents()
       if let part, part.leader != leader, Clock.monotonic < part.since + Self.reservation,
         part.leader == node || cluster?.peers.connected.contains(part.leader) == true
@@ -191,6 +201,14 @@ package actor JointReload: AgentPart {
     case .finish: if part?.id == id { part = nil }
     }
     return nil
+  }
+
+  /// A leader that has restarted or lost its connection sends no `finish`.
+  private func releaseEndedPart(for leader: NodeName) async {
+    guard let held: Part = part, held.leader != leader, held.leader != node else { return }
+    let answer: ChannelAnswer? = await cluster?.peers.request(
+      Command.confirmReloadEnded, of: held.leader, timeout: .seconds(2))
+    if case .recorded? = answer, part?.id == held.id { part = nil }
   }
 
   /// Throws only if nothing has changed.
