@@ -43,9 +43,6 @@ package enum TransferProgram {
   }
   typealias Child = JobChild<Transfer, MaySend, Bool, Report>
 
-  /// The URL or the credentials are wrong.
-  private static let permanentStatuses: Set<Int> = [401, 403, 404, 410]
-
   static let child = Child("alert", title: "the delivery process")
 
   package static func runIfChild(_ arguments: [String]) { child.runIfChild(arguments, work: perform) }
@@ -94,8 +91,7 @@ package enum TransferProgram {
     var report: Report = Report(hasResponse: true, date: response.date)
     if response.isSuccess { return report }
     (report.fault, report.reason) = ("the server responded with status \(response.status)", reason(in: response))
-    report.advice = RetryAdvice(
-      notBefore: response.retryAfter, isPermanent: permanentStatuses.contains(response.status))
+    report.advice = RetryAdvice(httpStatus: response.status, retryAfter: response.retryAfter)
     return report
   }
 

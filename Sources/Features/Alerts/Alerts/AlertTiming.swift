@@ -55,6 +55,11 @@ package struct RetryAdvice: Codable, Equatable, Sendable {
   package init(notBefore: TimeSpan? = nil, isPermanent: Bool = false) {
     (self.notBefore, self.isPermanent) = (notBefore, isPermanent)
   }
+
+  /// The permanent statuses mean that the URL or the credentials are wrong.
+  package init(httpStatus: Int, retryAfter: TimeSpan?) {
+    self.init(notBefore: retryAfter, isPermanent: [401, 403, 404, 410].contains(httpStatus))
+  }
 }
 
 /// Both clocks of a node. The time of day dates records, and every wait is monotonic.

@@ -31,12 +31,15 @@ import Testing
     #expect(world.events.map(\.status) == [.firing])
   }
 
-  @Test("a deleted webhook is tried ever more rarely") func permanent() {
+  @Test(
+    "a deleted webhook is tried ever more rarely, and a busy one every minute",
+    arguments: [401, 403, 404, 410, 429, 503])
+  func permanent(_ status: Int) {
     var world = started(1)
-    (world.receiverWorks, world.advice) = (false, RetryAdvice(isPermanent: true))
+    (world.receiverWorks, world.advice) = (false, RetryAdvice(httpStatus: status, retryAfter: nil))
     world.facts = [AlertWorld.down("app/s1")]
     world.run(seconds: 1_100)
-    #expect((9...11).contains(world.attempts))
+    #expect((status < 429 ? 9...11 : 20...25).contains(world.attempts))
   }
 
   @Test("a daily quota holds back other messages, but not a critical problem") func quota() {
