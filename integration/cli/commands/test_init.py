@@ -57,6 +57,11 @@ def test_a_virtual_machine_fails_over_quickly_unless_its_vip_may_lead_to_contain
     assert file and re.findall(r"profile: (\S+)", file) == profiles, errors
 
 
+def test_a_virtual_machine_without_the_kernel_gate_fails_over_slowly(init):
+    _, errors, file = init("", "mount --bind /bin/true /usr/bin/systemd-detect-virt; setpriv --bounding-set=-bpf,-sys_admin")
+    assert file and re.findall(r"profile: (\S+)", file) == ["vm"], errors
+
+
 def test_a_repetition_accepts_another_profile(host, init):
     first = init("", "mount --bind /bin/true /usr/bin/systemd-detect-virt;")[2]
     Path(host.directory, "saved").write_text(first)

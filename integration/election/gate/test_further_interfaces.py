@@ -237,6 +237,26 @@ def test_check_doctor_and_status_name_the_traffic_that_nat_and_ipsec_hide_from_t
     wait_until(lambda: says_both("status"), 30, "the warnings", every=0.5)
     assert says_both("check", agent.configuration) and says_both("doctor", "--config", agent.configuration)
     assert "not fenced" not in other.afloat("check", other.configuration).stdout
+    # This rule spares the VIP's own interface.
+    other.host.run("nft", f'add rule ip containers outside iifname "guests" ip daddr {VIP} tcp dport {PORT} dnat to {GUEST}')
+    assert "not fenced" in " ".join(other.afloat("check", other.configuration).stdout.split())
+
+
+def test_vm_fast_warns_of_nat_and_of_a_missing_gate(stage):
+    cluster = stage.cluster(heartbeat="200ms", cluster={"profile": "vm-fast"})
+    translating, ungated, sound = cluster.agents
+    translating.host.run("nft", "-f", "-", input=f"""table ip containers {{
+        chain outside {{ type nat hook prerouting priority -100; ip daddr {VIP} tcp dport {PORT} dnat to {GUEST}; }}
+    }}""")
+    ungated.stop()
+    ungated.start("setpriv", "--bounding-set=-bpf,-sys_admin")
+
+    def warns(agent, *command):
+        return "replace profile vm-fast with vm" in " ".join(agent.afloat(*command).stdout.split())
+
+    wait_until(lambda: warns(translating, "status") and warns(ungated, "status"), 30, "the warnings", every=0.5)
+    assert warns(translating, "check", translating.configuration) and warns(translating, "doctor", "--config", translating.configuration)
+    assert not warns(sound, "status") and not warns(sound, "check", sound.configuration)
 
 
 def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):

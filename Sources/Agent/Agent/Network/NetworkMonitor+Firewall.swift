@@ -22,7 +22,7 @@ extension NetworkMonitor {
     var (fenced, fenceDue): ([UnfencedTraffic.VIP], Instant) = ([], Clock.monotonic)
     repeat {
       guard let binds: [Endpoint] = bindsOfVIPs, plan.cluster.isVoter else {
-        (survey, unfencedTraffic) = (nil, [])
+        (survey, unfencedTraffic) = (nil, nil)
         continue
       }
       let (version, began): (FirewallVersion, Instant) = (
@@ -39,7 +39,7 @@ extension NetworkMonitor {
       let open: Set<VIPPort> = Set(freshReports.values.flatMap { $0.network?.servicePorts ?? [] })
       servicePorts.note(open: open, among: ServicePorts.candidates(in: plan))
       let question: FirewallSurvey.Question = question(binds: binds, uplinks: uplinks)
-      let vips: [UnfencedTraffic.VIP] = quorumVIPs
+      let vips: [UnfencedTraffic.VIP] = vipsHarmedByNAT
       let needsSurvey: Bool = !question.targets.isEmpty || survey != nil
       let isFenceDue: Bool = exchange(&fenced, with: vips) != vips || !vips.isEmpty && (isDue || began >= fenceDue)
       guard isFenceDue || needsSurvey && (isDue || survey?.question != question) else { continue }
@@ -54,14 +54,16 @@ extension NetworkMonitor {
       guard isFenceDue else { continue }
       fenceDue = began + Self.fenceInterval
       unfencedTraffic = await perform(on: queue) { [firewall] in
-        UnfencedTraffic(vips, firewall: firewall, policies: UnfencedTraffic.readPolicies()).warnings
+        UnfencedTraffic(vips, firewall: firewall, policies: UnfencedTraffic.readPolicies())
       }
     } while (try? await Task.sleep(for: .seconds(1))) != nil
   }
 
-  private var quorumVIPs: [UnfencedTraffic.VIP] {
-    plan.cluster.vips.filter { $0.servers == .leaseHolder }.map {
-      UnfencedTraffic.VIP($0.name, on: $0.interface, $0.addresses.map(\.address))
+  private var vipsHarmedByNAT: [UnfencedTraffic.VIP] {
+    // The clients of a listener do not use the NAT rule of its servers.
+    let isFast: Bool = plan.cluster.pauseTolerance != nil && plan.balancer?.listeners.isEmpty != false
+    return plan.cluster.vips.filter { $0.servers == .leaseHolder || isFast && $0.handover == .forwards }.map {
+      UnfencedTraffic.VIP($0.name, on: $0.interface, $0.addresses.map(\.address), hasQuorum: $0.lease != nil)
     }
   }
 

@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Dispatch
+internal import FirewallRules
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -24,7 +25,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private(set) var directBinds: [DirectListener.Bind] = []
   var survey: FirewallSurvey?
   var knowsAllRules: Bool = false
-  var unfencedTraffic: [String] = []
+  var unfencedTraffic: UnfencedTraffic?
   var passedPorts: PassedPorts = PassedPorts()
   private var toldFacts: [String: CheckFacts] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
@@ -85,7 +86,16 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     sources.network = networkBook.faults
     sources.addressDifferences = addressDifferences()
     (cloud, directBinds) = (sources.configuration.cloud, sources.configuration.directListeners.flatMap(\.bind))
-    for warning in unfencedTraffic { sources.warn(.interfaceUnfenced, .agent, warning) }
+    sources.warn(.interfaceUnfenced, .agent, unfencedTraffic?.warnings ?? [])
+    sources.warn(.configurationWarning, .agent, unfencedTraffic?.profileWarnings ?? [])
+    // A gate without a warning may still be on its way.
+    if plan.cluster.pauseTolerance != nil, let gate: GateView = sources.view.gate, !gate.warnings.isEmpty,
+      plan.cluster.vips.contains(where: { $0.handover == .forwards && !gate.fenced.contains($0.name) })
+    {
+      sources.warn(
+        .configurationWarning, .agent,
+        "without the kernel gate, a short pause of a holder breaks its connections (replace profile vm-fast with vm)")
+    }
     for (vip, cause) in bindGrader.causes.sorted(by: { $0.key < $1.key }) {
       sources.warn(
         .agentWarning, .vip(vip),

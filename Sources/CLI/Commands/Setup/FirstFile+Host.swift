@@ -1,6 +1,7 @@
 // Fills the first configuration with the facts of this machine: its name, network, hypervisor and database.
 
 internal import Control
+internal import Doctor
 internal import Kernel
 internal import Primitives
 
@@ -40,6 +41,7 @@ extension FirstFile {
     (requirements, reach, cloud) = (job.requirements(at: vip, on: interface), route.yaml, try route.section())
     mayUseVIP = job.mayUseVIP
     isVirtualMachine = announcement == .cloud || Self.detectsHypervisor
+    lacksGate = isVirtualMachine && Privileges.isRoot && FenceLook.lacksGate()
     let family: String = vip.family == .v4 ? "ipv4" : "ipv6"
     forwardsPackets = (try? Files.read("/proc/sys/net/\(family)/conf/all/forwarding"))?.first == UInt8(ascii: "1")
   }

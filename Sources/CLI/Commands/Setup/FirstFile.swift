@@ -25,6 +25,8 @@ package struct FirstFile {
   package var forwardsPackets: Bool = false
   /// Programs on the members hold connections to the VIP, which a false alarm would reset.
   package var mayUseVIP: Bool = false
+  /// The kernel gate cannot be loaded here, so nothing undoes a false alarm.
+  var lacksGate: Bool = false
   /// These are YAML already.
   var requirements: [String] = []
   var reach: String?
@@ -62,8 +64,8 @@ package struct FirstFile {
   package var profile: (name: String, effect: String)? {
     guard isVirtualMachine else { return nil }
     switch purpose {
-    case .application where announcement == .arp && !mayUseVIP,
-      .plain where announcement == .arp && !forwardsPackets && !mayUseVIP:
+    case .application where announcement == .arp && !mayUseVIP && !lacksGate,
+      .plain where announcement == .arp && !forwardsPackets && !mayUseVIP && !lacksGate:
       return ("vm-fast", "connections survive short VM pauses")
     default: return ("vm", "slower failover that tolerates VM pauses")
     }

@@ -70,7 +70,8 @@ package actor JointReload: AgentPart {
   package nonisolated func receive(_ event: PeerEvent) {
     guard let (command, reply) = event.command(Command.self) else { return }
     switch command {
-    case .reload(let id, let step): asked.continuation.yield(Asked(step: step, id: id, leader: event.peer, reply: reply))
+    case .reload(let id, let step):
+      asked.continuation.yield(Asked(step: step, id: id, leader: event.peer, reply: reply))
     case .confirmReloadEnded: reply.send(after: { await self.confirmEnd() })
     }
   }
