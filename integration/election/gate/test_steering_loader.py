@@ -11,7 +11,7 @@ import pytest
 
 from lab import wait_until
 from lab.lan import enter
-from support.steering.frames import TOKEN, UDP, mapped
+from support.steering.frames import TCP, TOKEN, UDP, mapped
 from support.steering.loader import compile_objects, link_loader
 from support.steering.programs import FOREVER, SEAT_RESPONSES, SLOTS, Node, Programs, Word
 
@@ -138,19 +138,24 @@ def test_probes_and_uploads_of_both_families_pass_the_tunnel(pair, underlay, mtu
 
 
 @pytest.mark.parametrize("vip, kind", [("192.0.2.100", "address"), ("2001:db8::100", "address6")])
-def test_only_an_unbound_socket_of_the_agents_namespace_gets_its_address(pair, vip, kind):
+def test_only_an_unbound_tcp_socket_of_the_agents_namespace_gets_its_address(pair, vip, kind):
     member, other = pair
     own = getattr(member.host, kind)
     member.load(has_direct=True)
     member.programs.guard(vip)
-    member.programs.maps["direct_binds"][mapped(vip) + (53).to_bytes(4) + struct.pack("=I", UDP)] = bytes(32)
+    for protocol in TCP, UDP:
+        member.programs.maps["direct_binds"][mapped(vip) + (53).to_bytes(4) + struct.pack("=I", protocol)] = bytes(32)
     member.programs.maps["direct_sources"][mapped(vip)] = mapped(own) + bytes(8)
     other.host.run("sysctl", "net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")
     for one in pair:
         one.host.run("ip", "addr", "add", vip, "dev", "eth0", *["nodad"] * (":" in vip))
 
-    def source(host, port=53, bound=None):
-        with host.socket(socket.SOCK_DGRAM, family(vip)) as client:
+    def source(host, port=53, bound=None, transport=socket.SOCK_STREAM):
+        with host.socket(socket.SOCK_STREAM, family(vip)) as server, host.socket(transport, family(vip)) as client:
+            server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            server.bind((vip, port))
+            server.listen()
+            client.settimeout(10)
             if bound:
                 client.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
                 client.bind((bound, 0))
@@ -161,3 +166,4 @@ def test_only_an_unbound_socket_of_the_agents_namespace_gets_its_address(pair, v
     member.programs.set(open=FOREVER)
     assert source(member.host) == own
     assert {source(member.host, port=54), source(member.host, bound=vip), source(other.host)} == {vip}
+    assert source(member.host, transport=socket.SOCK_DGRAM) == vip

@@ -1,6 +1,5 @@
 """Members as clients of their own direct listeners, and as servers in a rolling run."""
 
-import itertools
 import json
 import socket
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -14,13 +13,13 @@ from lab.steered import DIRECT, Flow, Steered, close, lost, servers_of
 
 
 def own_flow(host: Host, vip: str, kind: socket.SocketKind, is_bound: bool) -> Flow:
-    """A socket that has a port before it connects gets the kernel's choice of a source."""
+    """The kernel chooses the source of a UDP socket, and of one that has a port before it connects."""
     channel = host.socket(kind, socket.AF_INET6 if ":" in vip else socket.AF_INET)
     channel.settimeout(10)
     if is_bound:
         channel.bind(("", 0))
     channel.connect((vip, DIRECT))
-    assert is_bound or channel.getsockname()[0] != vip
+    assert is_bound or kind == socket.SOCK_DGRAM or channel.getsockname()[0] != vip
     channel.sendall(b"\n")
     server, peer, _ = channel.recv(200).decode().split()
     assert server == host.name or peer in (host.address, host.address6)
@@ -31,7 +30,7 @@ def own_flows(lab: Steered, host: Host) -> list[Flow]:
     """Each family and protocol reaches every server, also with more than fits a packet."""
     flows = []
     for vip in lab.vips:
-        for kind, is_bound in itertools.product((socket.SOCK_DGRAM, socket.SOCK_STREAM), (False, True)):
+        for kind, is_bound in (socket.SOCK_DGRAM, False), (socket.SOCK_STREAM, False), (socket.SOCK_STREAM, True):
             some = list({flow.server: flow for flow in (own_flow(host, vip, kind, is_bound) for _ in range(40))}.values())
             assert servers_of(some) == set(lab.direct)
             for size in 1452, 1453, 1473, 2456, 14_775:
@@ -63,7 +62,7 @@ def test_members_use_the_vip_before_and_after_a_move(steered: scenes.Make) -> No
     close(flows + own_flows(lab, holder.host) + own_flows(lab, standby.host))
 
 
-def test_a_members_flows_outlast_an_address_outside_its_networks(steered: scenes.Make) -> None:
+def test_a_members_connections_outlast_an_address_outside_its_networks(steered: scenes.Make) -> None:
     lab = start(steered, ["b1", "b2"])
     holder, [standby] = lab.holder(), lab.standbys()
     # With a prefix of its own, an IPv4 VIP is a primary address, and so the kernel's choice of a source.
@@ -72,7 +71,7 @@ def test_a_members_flows_outlast_an_address_outside_its_networks(steered: scenes
     lab.move(holder)
     wait_until(lambda: f"{lab.vips[0]}/32" in holder.host.run("ip", "address").stdout, 20, "the new prefix")
     targets = [*lab.vips, f"::ffff:{lab.vips[0]}"]
-    flows = [own_flow(holder.host, vip, kind, False) for vip in targets for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM)]
+    flows = [own_flow(holder.host, vip, socket.SOCK_STREAM, False) for vip in targets]
     lab.move(standby)
     wait_until(lambda: not any(vip in holder.host.run("ip", "address").stdout for vip in lab.vips), 30, "the end of the addresses")
     scenes.assert_kept(flows, "move")

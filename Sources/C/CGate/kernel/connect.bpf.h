@@ -1,5 +1,7 @@
-// Gives a socket this host's own address as it connects to a direct listener. The kernel would often choose the VIP itself, and such
-// a socket receives nothing once the VIP has left. The programs run on the root cgroup, and refuse no call.
+// Gives a TCP socket this host's own address as it connects to a direct listener. The kernel would often choose the VIP itself, and
+// such a socket receives nothing once the VIP has left. The programs run on the root cgroup, and refuse no call.
+//
+// UDP sockets stay unbound: programs such as getaddrinfo aim one at several targets in turn, and a bound source would outlast the first.
 #pragma once
 #include "own.bpf.h"
 
@@ -9,7 +11,8 @@ MAP(direct_home, ARRAY, 1, __u32, __u64);
 // Null unless this host directs such a flow. The kernel does not bind a socket twice, so one that has a port stays as it is.
 INLINE const union ip *source_for(struct bpf_sock_addr *call, union ip vip) {
   struct direct_port port = {.vip = vip, .port = call->user_port, .protocol = call->protocol};
-  if (!port.port || !bpf_map_lookup_elem(&direct_binds, &port) || call->sk->bound_dev_if) return 0;
+  if (port.protocol != IPPROTO_TCP || !port.port) return 0;
+  if (!bpf_map_lookup_elem(&direct_binds, &port) || call->sk->bound_dev_if) return 0;
   __u32 only = 0, *slot = bpf_map_lookup_elem(&afloat_slots, &port.vip);
   __u64 *home = bpf_map_lookup_elem(&direct_home, &only);
   if (!slot || !home || *home != bpf_get_netns_cookie(call) || !directs_own(*slot, agent_time())) return 0;
@@ -20,7 +23,7 @@ INLINE const union ip *source_for(struct bpf_sock_addr *call, union ip vip) {
 enum { connect_family_v4 = 2, connect_family_v6 = 10, connect_goes_on = 1 };
 
 SEC("cgroup/connect4") int AFLOAT_DIRECT_CONNECT4(struct bpf_sock_addr *call) {
-  // An IPv6 socket comes here with an IPv4 target, as in getaddrinfo's sorting.
+  // An IPv6 socket of UDP comes here with an IPv4 target.
   if (call->family != connect_family_v4 || call->sk->src_ip4) return connect_goes_on;
   const union ip *source = source_for(call, ip_v4(call->user_ip4));
   if (!source) return connect_goes_on;
