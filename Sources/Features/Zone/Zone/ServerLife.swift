@@ -32,7 +32,7 @@ package struct ServerLife: Sendable {
     case absent
     /// A reboot may follow, or a termination.
     case plain
-    /// It keeps its turn while it is registered, or an update that breaks the boot would take one server after another.
+    /// It keeps its turn and its registration, or an update that breaks the boot would take one server after another.
     case forReboot
   }
 
@@ -92,7 +92,7 @@ package struct ServerLife: Sendable {
   func isRecentLoss(now: Instant) -> Bool { fellAt.map { now < $0 + ZoneTiming.goneAfter } ?? false }
   func isOverdue(by span: TimeSpan, now: Instant) -> Bool { contact == .silent && now >= deadline + span }
   func hasExpired(after span: TimeSpan) -> Bool {
-    isAbandoned && absence >= (drain == .absent ? span : max(span, ZoneTiming.longestReboot))
+    isAbandoned && drain != .forReboot && absence >= (drain == .absent ? span : max(span, ZoneTiming.longestReboot))
   }
   func hasFailed(before moment: Instant) -> Bool { failingSince.map { $0 < moment } ?? false }
 

@@ -195,11 +195,11 @@ import Zone
     zone.desk.forgetAfter = .seconds(60)
     drain(1, untilReboot: true)
     drain(2)
-    serving = [2, 3]
+    serving = [3]
     pass(1_790, hearing: [3])
     #expect(zone.desk.expired.isEmpty)
     pass(50, hearing: [3])
-    #expect(zone.desk.expired == [serial(1)] && isCounted(1) && isCounted(2))
+    #expect(zone.desk.expired == [serial(2)] && isCounted(1) && !isCounted(2))
   }
 
   @Test func `the end of a drain restarts the time until expiry`() {
@@ -308,6 +308,19 @@ import Zone
     world.run.resume(skipping: false, now: world.now)
     world.proceed()
     #expect(world.phases == [.skipped, .done, .done])
+  }
+
+  @Test func `a parallel run gives the turn of a server that stays away to no other one`() throws {
+    var world: RollingWorld = try RollingWorld(parallel: 2, timeout: .seconds(90))
+    (world.maximumDraining, zone.desk.forgetAfter) = (1, .seconds(40))
+    world.machines["a"]?.isBroken = true
+    drain(1)
+    proceed(&world, hearing: [1, 2, 3]) { $0.phases[0] == .returning }
+    serving = [2, 3]
+    proceed(&world, hearing: [2, 3]) { $0.machines["a"]?.life?.isGone == true }
+    world.maximumDraining = 2
+    proceed(&world, hearing: [2, 3]) { $0.run.state == .stopped }
+    #expect(world.order == ["a"])
   }
 
   @Test(arguments: [false, true]) func `a skip ends the drain of a lost server only`(isLost: Bool) throws {

@@ -33,6 +33,8 @@ package struct RollingRun: Sendable {
     var isOverdue: Bool = false
     /// The run has acted on it, and it was without a sign of life at the last step.
     var isMissing: Bool = false
+    /// It is missing, and `max_draining` no longer counts it.
+    var hasLostTurn: Bool = false
     var retryAt: Instant?
     var rebootedAt: Instant?
     var healthySince: Instant?
@@ -147,6 +149,9 @@ package struct RollingRun: Sendable {
 
   private func has(_ phase: RollingTarget.Phase) -> Bool { record.targets.contains { $0.phase == phase } }
 
+  /// The action may have broken such a target, so no other one may take its turn.
+  private var hasLostTurn: Bool { zip(record.targets, watches).contains { $0.phase == .returning && $1.hasLostTurn } }
+
   private mutating func advance(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     // The action may have broken it, so `forget_after` must not lead the run on to the next server.
     if sight.hasLeft, watches[index].isMissing {
@@ -155,6 +160,7 @@ package struct RollingRun: Sendable {
     if sight.hasLeft { return enter(.skipped, index, now, cause: "it has left the cluster") }
     watches[index].isMissing =
       record.targets[index].phase == .returning && sight.drain == .ours && sight.life?.isAbsent == true
+    watches[index].hasLostTurn = watches[index].isMissing && sight.life?.isGone == true
     if let before = record.targets[index].boot, let boot = sight.boot, boot != before,
       record.targets[index].action == .begun
     {
@@ -207,7 +213,7 @@ package struct RollingRun: Sendable {
       // Our other targets may fill `max_draining`, and they have time limits of their own.
       if underWay.contains(where: { $0.phase != .admitting }) { watches[index].since = now }
       let isDeciding = zip(record.targets, watches).contains { $0.phase == .admitting && $1.isBusy }
-      if !isDeciding { insist(on: .drain, index, now) }
+      if !isDeciding, !hasLostTurn { insist(on: .drain, index, now) }
     }
   }
 
@@ -228,6 +234,7 @@ package struct RollingRun: Sendable {
       let longest: TimeSpan = record.timeout - min(record.timeout / 2, Self.timeToMoveFlows)
       watches[index].isOverdue = sight.isPastDeadline || now - watches[index].since >= longest
       if let blocker = sight.blocker { return wait(index, "its drain did not finish", blocker, now) }
+      if hasLostTurn { return wait(index, "it was not started", "another server has not come back", now) }
       if record.reboots {
         // The boot id of a silent machine may be that of its former life.
         guard sight.heardAt != nil, let boot = sight.boot else {
