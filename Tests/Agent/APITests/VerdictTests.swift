@@ -207,7 +207,7 @@ import Testing
     #expect(sources.status.verdict == .critical)
     sources.view.elector!.vips[0].holder = n2
     #expect(sources.status.verdict == .degraded)
-    #expect(sources.status.reasons.first == "pool app has no server that is up for n1, but its clients go to n2")
+    #expect(sources.status.reasons.first == "pool app has no server that is up for n1, but the VIP's clients go to n2")
     for binds in [["192.0.2.11:80"], ["192.0.2.100:80", "192.0.2.11:80"]] {
       sources.configuration.listeners[0].bind = binds.map { Endpoint($0)! }
       #expect(sources.status.verdict == .critical)

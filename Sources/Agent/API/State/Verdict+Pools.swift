@@ -15,7 +15,7 @@ extension Verdict {
         if shortage.code == .poolOutage, let others: [NodeName] = membersServing(insteadOfThisNode: pool) {
           add(
             as: .degraded, .poolOutage, shortage.subject,
-            "\(shortage.message) for \(sources.node), but its clients go to \(others.map(\.text).shortList)",
+            "\(shortage.message) for \(sources.node), but the VIP's clients go to \(others.map(\.text).shortList)",
             nodes: [sources.node.text])
         } else {
           add(shortage.code, shortage.subject, shortage.message)

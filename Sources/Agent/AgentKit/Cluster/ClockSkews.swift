@@ -66,12 +66,12 @@ package struct ClockSkews: Sendable {
 
   /// For `status` on `node`. A clock that differs by less than the tolerance only warns.
   package func conditions(on node: NodeName, now: ClockReading) -> [Condition] {
-    func condition(_ subject: NodeName, _ ahead: TimeSpan, _ rest: String) -> Condition {
+    func condition(_ subject: NodeName, _ ahead: TimeSpan, _ rest: String, remedy: String = "") -> Condition {
       let span: String = Elapsed.words(Double(abs(ahead.milliseconds)))
       return Condition(
         as: abs(ahead.nanoseconds) < ClusterTime.tolerance.nanoseconds ? .warning : .degraded, .clockSkew,
         .node(subject.text), "the clock of \(subject) is \(span) \(ahead > .zero ? "ahead of" : "behind") \(rest)",
-        remedy: "run NTP on every node")
+        remedy: "run NTP on every node" + remedy)
     }
     let time: ClusterTime = time(at: now)
     if time.isOutvoted {
@@ -80,7 +80,11 @@ package struct ClockSkews: Sendable {
       ]
     }
     if time.lag >= ClusterTime.tolerance {
-      return [condition(node, .zero - time.lag, "the last majority's: invitations expire by that clock")]
+      return [
+        condition(
+          node, .zero - time.lag, "the last majority's: invitations expire by that clock",
+          remedy: "; if this clock is right, stop the agent and delete clock.json in its state directory")
+      ]
     }
     let far: [NodeName: TimeSpan] = ahead(of: now).filter { abs($1.nanoseconds) >= Self.limit.nanoseconds }
     return far.sorted { $0.key < $1.key }.map {

@@ -55,6 +55,11 @@ actor ZoneOrders: AgentPart, ClusterReading {
       warnings.append(
         "the members' clocks differ, so the invitation expires sooner by that much (run NTP on every node)")
     }
+    if time.lag >= ClusterTime.tolerance {
+      warnings.append(
+        "this member's clock is behind the last majority's, so the invitation counts from that later time "
+          + "(if this clock is right, revoke the invitation after use)")
+    }
     warnings += core.membersWithoutZone.map {
       "\($0) runs a version without zone support: it ignores joined servers and their drains"
     }
