@@ -16,10 +16,12 @@ struct ClockStore: Sendable {
   /// A slow disk must not delay the reports.
   private let queue: DispatchQueue = DispatchQueue(label: "clock")
   private var written: Int64?
+  private var hasFile: Bool
 
   init(_ cluster: Cluster, directory: String) {
     file = StateFile<Content>(directory + "/clock.json", onDamage: .reset, limit: 4_096)
     let stored: Int64? = (try? file.read())?.value?.unixNanoseconds
+    hasFile = stored != nil
     cluster.update { $0.clockSkews.restore(unixNanoseconds: stored, now: .now) }
   }
 
@@ -30,8 +32,12 @@ struct ClockStore: Sendable {
       if state.plan.cluster.members.count == 1 { state.clockSkews.restore(unixNanoseconds: nil, now: .now) }
       agreed = state.clockSkews.followMajority(now: .now)
     }
+    if agreed == nil, exchange(&hasFile, with: false) {
+      written = nil
+      queue.async { [file] in try? Files.remove(file.path) }
+    }
     guard let agreed, written.map({ abs(agreed - $0) >= Self.interval.nanoseconds }) ?? true else { return }
-    written = agreed
+    (written, hasFile) = (agreed, true)
     // After an error the file keeps an earlier time, and the event log reports the disk.
     queue.async { [file] in try? file.write(Content(unixNanoseconds: agreed)) }
   }

@@ -7,7 +7,7 @@ struct FormerState {
   /// Only members have these. They move last, so that an interrupted move is repeated.
   private static let ofMembers = ["intents", "zone.json", "voters"]
   private static let others = [
-    "services", "watermarks", "rolling.json", "drained-in-boot", "alerts.json", "sites.json", "acme",
+    "services", "watermarks", "rolling.json", "drained-in-boot", "alerts.json", "sites.json", "acme", "clock.json",
   ]
   /// A join replaces these itself, so they move only after `afloat init`.
   private static let ofVersions = ["apply", "configurations"]
