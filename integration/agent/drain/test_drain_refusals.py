@@ -105,8 +105,8 @@ def test_a_drain_lasts_as_long_as_asked_for_where_a_clock_is_far_ahead(stage, tm
     cluster.wait_for_holder()
     cluster.give_time_to_settle()
     wait_until(lambda: set(other.server_states().values()) == {"up"}, 15, "servers")
-    wait_until(lambda: any("clock of n1 is 11 min ahead" in line for line in other.query("status")["warnings"]), 10, "a warning")
-    wait_until(lambda: any("clock of n2 is 11 min behind" in line for line in one.query("status")["warnings"]), 10, "a warning")
+    wait_until(lambda: any("clock of n1 is 11 min ahead" in line for line in other.query("status")["reasons"]), 10, "the condition")
+    wait_until(lambda: any("clock of n2 is 11 min behind" in line for line in one.query("status")["reasons"]), 10, "the condition")
     doctor = other.afloat("doctor", "--config", other.configuration, "--for", "1s")
     assert "the clock of n1 is 700" in doctor.stdout or "the clock of n1 is 699" in doctor.stdout, doctor.stdout
     # Somebody who stays keeps the drain from its end.

@@ -111,7 +111,8 @@ def test_only_a_dual_stack_socket_of_ipv6_is_open_at_an_ipv4_vip(stage, at_vip):
         if at_vip == "yes":
             wait_until(lambda: "only for IPv6" in (vip(n1).get("ineligible") or "") and vip(n1)["eligible"] == ["n2"], 20, "the cause")
         else:
-            wait_until(lambda: cluster.agreed() is n2 and len(vip(n1)["eligible"]) == 2, 40, "the VIP on n2", every=0.5)
+            wait_until(lambda: cluster.agreed() is n2, 40, "the VIP on n2", every=0.5)
+            assert "requirements" not in [one["reason"] for one in vip(n1)["placement"]["excluded"]]
 
 
 def test_a_strict_requirement_leaves_nobody(stage):
