@@ -29,6 +29,17 @@ def behind_a_gateway(stage, paths):
     return cluster, cluster["n1"], cluster["n2"]
 
 
+def test_a_member_that_starts_with_a_fault_gets_no_failback(stage):
+    cluster, first, second = behind_a_gateway(stage, "act")
+    first.stop()
+    cluster.wait_for_holder(other_than=first)
+    losses = sum(event["kind"] == "vip_lost" for event in ask(second, "events"))
+    first.host.run("ip", "route", "replace", "default", "via", cluster.lan.client.address.rpartition(".")[0] + ".249")
+    first.start()
+    wait_until(lambda: "gateway" in checks(second, "bad").get("n1", []), 30, "the fault", every=0.3)
+    assert sum(event["kind"] == "vip_lost" for event in ask(second, "events")) == losses
+
+
 def test_a_holder_without_its_route_hands_over_and_is_remembered(stage):
     cluster, first, second = behind_a_gateway(stage, "act")
     # One unreachable network is no missing default route.

@@ -1,4 +1,4 @@
-// Grades this node's clock, alike for all VIPs.
+// Grades this node's clock, alike for all VIPs. After a start, it also delays a failback until this node's faults would be known.
 
 internal import AgentKit
 internal import Control
@@ -8,6 +8,8 @@ internal import Primitives
 struct ClockGrader: Sendable {
   /// A failback waits at most this long for the other members' clocks.
   private static let startTime: TimeSpan = .seconds(5)
+  /// A check that has neither passed nor failed by then delays no failback.
+  private static let checkTime: TimeSpan = .seconds(15)
 
   private let startedAt: Instant = Clock.monotonic
   private var told: [String: CheckFacts] = [:]
@@ -21,7 +23,24 @@ struct ClockGrader: Sendable {
     let plan: ClusterPlan = cluster.plan
     let facts: CheckFacts = cluster.time.facts(
       memberCount: plan.cluster.members.count, isStarting: isStarting)
-    let all: [String: CheckFacts] = plan.cluster.vips.reduce(into: [:]) { $0[$1.name] = facts }
+    var all: [String: CheckFacts] = plan.cluster.vips.reduce(into: [:]) { $0[$1.name] = facts }
+    if Clock.monotonic - startedAt < Self.checkTime, plan.paths == .act, plan.cluster.members.count > 1 {
+      let elector: ElectorStatus? = cluster.controls.view.elector
+      for vip in plan.cluster.vips where vip.failback != .never && awaitsChecks(of: vip.name, plan.node, elector) {
+        all[vip.name]?.faults[.clockPending] = "it has just started, and some of its checks have no result yet"
+      }
+    }
     if exchange(&told, with: all) != all { cluster.controls.setFacts(all, from: .clock) }
+  }
+
+  /// A fault shows only once it has lasted. Until then, its check is unknown here, although the holder passes it.
+  private func awaitsChecks(of vip: String, _ node: NodeName, _ elector: ElectorStatus?) -> Bool {
+    guard let elector, let status: VIPStatus = elector.vips.first(where: { $0.name == vip }),
+      let holder: NodeName = status.holder
+    else { return isStarting }
+    let grades: [(member: NodeName, grades: Grades)] = elector.grades(for: status)
+    let passed: Checks = grades.first { $0.member == holder }?.grades.good ?? []
+    let own: Grades = grades.first { $0.member == node }?.grades ?? Grades()
+    return !passed.intersection(Checks.paths.union(.ports).union(.pools)).isSubset(of: own.good.union(own.bad))
   }
 }
