@@ -37,7 +37,7 @@ struct ClockGrader: Sendable {
   private func awaitsChecks(of vip: String, _ node: NodeName, _ elector: ElectorStatus?) -> Bool {
     guard let elector, let status: VIPStatus = elector.vips.first(where: { $0.name == vip }),
       let holder: NodeName = status.holder
-    else { return isStarting }
+    else { return true }
     let grades: [(member: NodeName, grades: Grades)] = elector.grades(for: status)
     let passed: Checks = grades.first { $0.member == holder }?.grades.good ?? []
     let own: Grades = grades.first { $0.member == node }?.grades ?? Grades()
