@@ -99,6 +99,21 @@ import Testing
     #expect(message?.hasPrefix("n1 is alive and may still lead db") == (isAlive ? true : nil))
   }
 
+  @Test(arguments: [true, false]) func `a hidden leader is no outage while it lives`(isAlive: Bool) throws {
+    var (sources, views) = try survey("") {
+      ($0[n1]?.phase, $0[n1]?.role, $0[n1]?.leader, $0[n2]) = (.following, .follower, n2, nil)
+    }
+    let leader = MemberStatus(
+      name: n2, state: isAlive ? .alive : .dead, draining: false, roundTrip: nil, lossIn: nil, lossOut: nil,
+      lastHeardAgo: nil, configurationDigest: nil, intentsDigest: nil, softwareVersion: nil)
+    sources.view.elector = ElectorStatus(
+      vips: [], members: [leader], dropped: [:], worstStall: .zero, detectionTime: .zero, warnings: [])
+    sources.conditions = []
+    ServiceSurvey.add(views, to: &sources)
+    let codes = sources.conditions.map(\.code).filter { [.serviceUnknown, .serviceNoLeader].contains($0) }
+    #expect(codes == [isAlive ? .serviceUnknown : .serviceNoLeader])
+  }
+
   @Test func `a node that takes over is named`() throws {
     let sources = try sources { views in
       views[n1]?.phase = .following

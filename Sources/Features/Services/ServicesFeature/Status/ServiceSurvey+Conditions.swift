@@ -26,7 +26,11 @@ extension ServiceSurvey {
     guard !serviceViews.byNode.isEmpty else {
       return [Condition(.serviceUnknown, .service(name), "the state of service \(name) is not known yet")]
     }
-    if service.leader == nil { add(.serviceNoLeader, vacancy(of: service, configured)) }
+    if let doubt: String = hiddenLeader(of: service) {
+      add(.serviceUnknown, "service \(name): \(doubt)")
+    } else if service.leader == nil {
+      add(.serviceNoLeader, vacancy(of: service, configured))
+    }
     add(
       .serviceDataLost, serviceViews.loss(in: name),
       nodes: serviceViews.registeredLeader(of: name).map { [$0.text] } ?? [])
@@ -74,6 +78,15 @@ extension ServiceSurvey {
     return found
   }
 
+  /// The last leader lives behind a broken link. If it has stopped leading, its own status and the other members' say so.
+  private func hiddenLeader(of service: APIService) -> String? {
+    // A candidate holds the lease, so the last leader has lost it.
+    guard service.leader == nil, service.state != "promoting", serviceViews.node(in: .standing, service.name) == nil
+    else { return nil }
+    let alive: [NodeName] = sources.view.elector?.members.filter { $0.state != .dead }.map(\.name) ?? []
+    return serviceViews.hiddenLeader(of: service.name, from: sources.node, alive: alive)
+  }
+
   /// `service db has no leader for 12 s (n1: has to hear 1 more of the copies on n2, n3; n2: not heard)`.
   private func vacancy(of service: APIService, _ configured: ServiceConfiguration)
     -> String
@@ -81,13 +94,6 @@ extension ServiceSurvey {
     let span = serviceViews.leaderless[service.name].map { " for \(Elapsed.words(APISources.milliseconds($0)))" } ?? ""
     if service.state == "promoting", let node = serviceViews.node(in: .promoting, service.name) {
       return "service \(service.name) has no leader\(span): \(node) is taking over\(aside(node.text, service))"
-    }
-    let alive = sources.view.elector?.members.filter { $0.state != .dead }.map(\.name) ?? []
-    // A candidate holds the lease, so the last leader has lost it.
-    if serviceViews.node(in: .standing, service.name) == nil,
-      let doubt = serviceViews.hiddenLeader(of: service.name, from: sources.node, alive: alive)
-    {
-      return "service \(service.name): \(doubt)"
     }
     var causes = service.members.filter { $0.role != "witness" }.map { "\($0.name): \($0.reason)" }
     if !configured.isAutomatic { causes.insert("failover is manual: run afloat move \(service.name) NODE", at: 0) }
