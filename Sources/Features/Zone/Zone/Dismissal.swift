@@ -3,7 +3,7 @@
 package import Primitives
 
 package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
-  case invitationOver, invitationRevoked, clockBehind, full
+  case invitationOver, invitationRevoked, full
   case nameTaken(NodeName)
   case nameNotExpired(NodeName)
   case stillReachable(NodeName)
@@ -27,7 +27,6 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     switch self {
     case .invitationOver: "the invitation has expired (run `afloat invite` on a core member for a new one)"
     case .invitationRevoked: "the invitation was revoked (run `afloat invite` on a core member for a new one)"
-    case .clockBehind: "the core member's clock is earlier than the making of the invitation (run NTP on every node)"
     case .full:
       "the zone has reached its limit of \(ZoneRegister.maximumServerCount) servers (to remove one, run afloat forget NAME)"
     case .nameTaken(let name):

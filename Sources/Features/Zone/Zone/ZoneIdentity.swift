@@ -6,8 +6,6 @@
 package import Primitives
 
 package struct Invitation: Equatable, Sendable {
-  package static let longestLife: TimeSpan = .seconds(366 * 86_400)
-
   package var round: Int
   /// Seconds since 1970.
   package var end: Int64
@@ -23,11 +21,6 @@ package struct Invitation: Equatable, Sendable {
 
   /// The nonce of an invitation that replaces one server. An older member takes it for an ordinary one, and keeps the name taken.
   package static func nonce(replacing serial: Serial) -> String { "r" + serial.description.prefix(11) }
-
-  /// True for a time at which the invitation cannot have existed yet, with a day's margin for its maker's clock.
-  package func wasMade(after unixNanoseconds: Int64) -> Bool {
-    end > unixNanoseconds / 1_000_000_000 + Self.longestLife.milliseconds / 1_000 + 86_400
-  }
 
   func replaces(_ serial: Serial) -> Bool { nonce == Self.nonce(replacing: serial) }
 }

@@ -45,7 +45,6 @@ extension ZoneLoop {
     guard !keeper.isCatchingUp.load(ordering: .relaxed) else { return close(line) }
     let serial = ZoneKeys.serial(of: join)
     let time: ClusterTime = keeper.ports.time()
-    guard !invitation.wasMade(after: time.strictUnixNanoseconds) else { throw Dismissal.clockBehind }
     let known = try keeper.withDesk {
       try $0.join(
         join.name, serial: serial, by: invitation, from: line.connection.address, join.facts,

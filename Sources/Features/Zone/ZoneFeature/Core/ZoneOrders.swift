@@ -10,6 +10,8 @@ internal import Primitives
 internal import Zone
 
 actor ZoneOrders: AgentPart, ClusterReading {
+  private static let longestInvitation = TimeSpan.seconds(366 * 86_400)
+
   nonisolated let core: ZoneCore
 
   init(_ core: ZoneCore) { self.core = core }
@@ -23,7 +25,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
 
   func invite(_ request: APIInviteRequest) async throws -> APIInviteAnswer {
     let valid = request.validMilliseconds ?? 3_600_000
-    guard (1_000...Invitation.longestLife.milliseconds).contains(valid) else {
+    guard (1_000...Self.longestInvitation.milliseconds).contains(valid) else {
       throw Refusal(.invalid, "an invitation must be valid for between 1 second and 1 year")
     }
     let replaced = try request.replace.map { try self.core.servers([$0])[0] }
