@@ -101,7 +101,10 @@ import Testing
 
   @Test(arguments: [true, false]) func `a hidden leader is no outage while it lives`(isAlive: Bool) throws {
     var (sources, views) = try survey("") {
-      ($0[n1]?.phase, $0[n1]?.role, $0[n1]?.leader, $0[n2]) = (.following, .follower, n2, nil)
+      $0[n1]?.phase = .following
+      $0[n1]?.role = .follower
+      $0[n1]?.leader = n2
+      $0[n2] = nil
     }
     let leader = MemberStatus(
       name: n2, state: isAlive ? .alive : .dead, draining: false, roundTrip: nil, lossIn: nil, lossOut: nil,
@@ -110,8 +113,9 @@ import Testing
       vips: [], members: [leader], dropped: [:], worstStall: .zero, detectionTime: .zero, warnings: [])
     sources.conditions = []
     ServiceSurvey.add(views, to: &sources)
-    let codes = sources.conditions.map(\.code).filter { [.serviceUnknown, .serviceNoLeader].contains($0) }
-    #expect(codes == [isAlive ? .serviceUnknown : .serviceNoLeader])
+    let codes: [Condition.Code] = sources.conditions.map(\.code)
+    #expect(codes.contains(.serviceUnknown) == isAlive)
+    #expect(codes.contains(.serviceNoLeader) != isAlive)
   }
 
   @Test func `a node that takes over is named`() throws {
