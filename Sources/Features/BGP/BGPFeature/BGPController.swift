@@ -331,7 +331,13 @@ actor BGPController: AgentPart, ClusterReading {
       let holder = sources.view.elector?.vips.first { $0.name == vip }?.holder
       sources[vip: vip]?.reach = status.reach(of: vip, holder: holder)
       sources.conditions += status.conditions(of: vip, holder: holder)
-      if let holder { sources.conditions += status.probeConditions(of: vip, addresses: addresses, holder: holder) }
+      guard let holder else { continue }
+      // A ban or a rate limit on the holder stops only the probe.
+      let unsure: [UInt16] = freshReports[holder]?.network?.unprobedPorts ?? []
+      let judged: [IPAddress] = addresses.filter { address in
+        own?.probed.contains { $0.endpoint.address == address && unsure.contains($0.endpoint.port) } != true
+      }
+      sources.conditions += status.probeConditions(of: vip, addresses: judged, holder: holder)
     }
     sources.conditions += status.sessionConditions
     sources.shown.bgpSessions = status.sessions
