@@ -30,7 +30,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--cells", default="", help="patterns such as three, */mtu or all/loss/standby, or a history to replay")
     parser.add_argument("--list", action="store_true", help="print the selected cells or histories, and run nothing")
     parser.add_argument("--resume", action="store_true", help="keep the results of earlier runs")
-    parser.add_argument("--jobs", type=positive, default=min(6 * len(os.sched_getaffinity(0)), MOST_JOBS), help="labs at a time")
+    parser.add_argument("--jobs", type=positive, default=min(6 * len(os.sched_getaffinity(0)), MOST_JOBS), help="most labs at a time")
     parser.add_argument("--histories", type=positive, default=0, help="run this many histories of the selected cells instead")
     parser.add_argument("--seed", type=positive, default=1, help="the seed of the first history")
     parser.add_argument("--steps", type=positive, default=10, help="the length of each history")
@@ -82,7 +82,7 @@ def main(words: Sequence[str]) -> int:
         options.jobs = min(options.jobs, len(os.sched_getaffinity(0)))
     sweep()
     try:
-        return report(Hearing(RESULTS, listed, options.resume).run(names, options.jobs), listed)
+        return report(Hearing(RESULTS, listed, options.resume, avoids_load=True).run(names, options.jobs), listed)
     except KeyboardInterrupt:
         print("The run was interrupted. ARGS=--resume continues it.", file=sys.stderr)
         return 130
