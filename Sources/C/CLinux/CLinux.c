@@ -118,7 +118,21 @@ int afloat_set_fifo_for_threads(int priority) {
   return sched_setscheduler(0, SCHED_FIFO, &parameter);
 }
 
-int afloat_lock_current_memory_on_fault(void) { return mlockall(MCL_CURRENT | MCL_ONFAULT); }
+// A locked stack cannot grow once the process is over its limit of locked memory, and the kernel then ends the process.
+// Writing one byte at the far end extends the mapping beforehand, at the cost of one page. Only the main thread's stack grows.
+__attribute__((noinline)) static void reserve_stack(void) {
+  const rlim_t most = 4 << 20;
+  struct rlimit limit;
+  if (syscall(SYS_gettid) != getpid() || getrlimit(RLIMIT_STACK, &limit) != 0) return;
+  volatile char *end = __builtin_alloca(limit.rlim_cur / 2 < most ? limit.rlim_cur / 2 : most);
+  *end = 0;
+}
+
+int afloat_lock_current_memory_on_fault(void) {
+  reserve_stack();
+  return mlockall(MCL_CURRENT | MCL_ONFAULT);
+}
+
 int afloat_lock_memory_on_fault(void) { return mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT); }
 char **afloat_environment(void) { return environ; }
 
