@@ -1,17 +1,21 @@
 """State folders that earlier releases have left: this one opens them whole."""
 
+import json
 import os
 import shutil
+import time
 from pathlib import Path
 
 import pytest
 
 from lab import Agent, Cluster, wait_until
+from lab.clocks import DAY, set_clock
 from support.name_server import Names
 
 SAMPLES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "samples")
 RELEASES = sorted(os.listdir(SAMPLES))
 ACME_SAMPLES = Path(SAMPLES).with_name("acme_samples")
+CLOCK_SAMPLES = Path(SAMPLES).with_name("clock_samples")
 
 
 def sample(release, name):
@@ -81,3 +85,13 @@ def test_acme_keeps_its_certificate_its_account_and_its_attempts(stage, release)
     finally:
         agent.stop()
         names.close()
+
+
+@pytest.mark.parametrize("release", sorted(os.listdir(CLOCK_SAMPLES)))
+def test_a_member_remembers_the_last_majoritys_time(stage, release):
+    agent = stage.cluster(nodes=2, start=False).agents[0]
+    shutil.copytree(CLOCK_SAMPLES / release, Path(agent.directory, "state"), dirs_exist_ok=True)
+    stored = json.loads((CLOCK_SAMPLES / release / "clock.json").read_text())["unixNanoseconds"] / 1e9
+    set_clock(agent, round(stored - time.time()) - DAY)
+    agent.start()
+    wait_until(lambda: "behind the last majority's" in agent.afloat("status").stdout, 20, "the condition", every=0.3)
