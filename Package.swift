@@ -10,10 +10,30 @@ let swift: [SwiftSetting] = [
   .treatAllWarnings(as: .error),
 ]
 
+/// Every package that a build resolves. The versions are exact, so a commit determines its dependencies without Package.resolved.
+/// TidyTests compares this list with the resolved set, and packaging/notices reads it.
+let packages: [(repository: String, version: Version)] = [
+  ("apple/swift-argument-parser", "1.8.2"),
+  ("apple/swift-async-algorithms", "1.1.4"),
+  ("apple/swift-atomics", "1.3.0"),
+  ("apple/swift-collections", "1.6.0"),
+  ("apple/swift-log", "1.16.2"),
+  ("apple/swift-nio", "2.101.2"),
+  ("apple/swift-system", "1.8.1"),
+  ("jpsim/Yams", "6.2.2"),
+  ("swift-server/swift-service-lifecycle", "2.13.0"),
+]
+
+/// Only other packages use these, and SwiftPM warns of a package that no target names. On Linux they add nothing to a target.
+let indirectProducts: [Target.Dependency] = [
+  ("AsyncAlgorithms", "swift-async-algorithms"), ("Atomics", "swift-atomics"), ("DequeModule", "swift-collections"),
+  ("SystemPackage", "swift-system"),
+].map { .product(name: $0, package: $1, condition: .when(platforms: [.windows])) }
+
 /// The builds in which a module is optimised.
 enum Optimized {
   case inRelease
-  /// For the inner loops of simulations and property tests, which would run many times longer in a debug build.
+  /// For the inner loops of simulations and property tests, which would run many times longer in a debug build or in the quick one.
   /// A release build treats them as `byFunction`.
   case always
   /// For code that runs once for a typed command, or mostly waits, and never loops over many bytes. It then compiles in a quarter
@@ -27,6 +47,8 @@ enum Optimized {
   var settings: [SwiftSetting] {
     switch self {
     case .inRelease: []
+    // The quick build passes -Onone after these flags, and only a flag for the frontend overrides that.
+    case .always where Context.environment["AFLOAT_QUICK_BUILD"] == "1": [.unsafeFlags(["-Xfrontend", "-O"])]
     case .always: [.unsafeFlags(["-O"], .when(configuration: .debug))] + Optimized.byFunction.settings
     case .forSize: [.unsafeFlags(["-Osize", "-Xfrontend", "-function-sections"], .when(configuration: .release))]
     case .byFunction: [.unsafeFlags(["-Xfrontend", "-function-sections"], .when(configuration: .release))]
@@ -199,7 +221,7 @@ let targets: [[Target]] = [
         "API",
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Kernel", "Primitives", "Settings", "TLS",
-          .product(name: "Hummingbird", package: "hummingbird"), .product(name: "Logging", package: "swift-log"),
+          .product(name: "Logging", package: "swift-log"),
           .product(name: "NIOCore", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
           .product(name: "NIOPosix", package: "swift-nio"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
@@ -464,7 +486,7 @@ let targets: [[Target]] = [
           "PathsFeature",
           "HAProxyFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
-        ]),
+        ] + indirectProducts),
       program("afloat-elector", ["Elector"]),
       // Folding identical functions saves about 500 kB. It would confuse comparisons of key paths, and the balancer has none.
       program("afloat-balancer", ["Balancer"], linking: ["--icf=all"]),
@@ -486,14 +508,7 @@ let package = Package(
     .executable(name: "afloat-balancer", targets: ["afloat-balancer"]),
     .executable(name: "afloat-sim", targets: ["afloat-sim"]),
   ],
-  dependencies: [
-    .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-    .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
-    .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
-    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
-    .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
-    .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
-  ],
+  dependencies: packages.map { .package(url: "https://github.com/\($0.repository)", exact: $0.version) },
   targets: Array(targets.joined())
 )
 

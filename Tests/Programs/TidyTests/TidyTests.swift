@@ -127,10 +127,7 @@ import Testing
     // All workers share the store.
     "Cache": ["Synchronization"],
     "Settings": ["Yams", "FoundationEssentials", "Foundation"],
-    "API": [
-      "Hummingbird", "HTTPTypes", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "ServiceLifecycle",
-      "FoundationEssentials",
-    ],
+    "API": ["Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "ServiceLifecycle", "FoundationEssentials"],
     "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
     "AgentKit": ["Logging", "FoundationEssentials", "Dispatch"],
     "ACMEClient": ["FoundationEssentials"],

@@ -1,6 +1,7 @@
 """The package's contents: Debian's checker, its size, and help in every form for every command."""
 
 import json
+import re
 import subprocess
 
 from lab import executables
@@ -19,6 +20,14 @@ def test_lintian_finds_no_error_and_the_package_is_small(package):
 def test_it_ships_the_schema_for_editors(package, tmp_path):
     run("dpkg-deb", "--extract", package, tmp_path)
     assert (tmp_path / "usr/share/afloat/afloat.schema.json").read_text() == (ROOT / "packaging/afloat.schema.json").read_text()
+
+
+def test_its_notices_name_every_resolved_package_with_its_version(package, tmp_path):
+    run("dpkg-deb", "--extract", package, tmp_path)
+    (notices,) = (tmp_path / "usr/share/doc/afloat").glob("NOTICES*")
+    named = re.findall(r"^=== (\S+) (\S+) ===$", run("zcat", "--force", notices), re.MULTILINE)
+    pins = json.loads((ROOT / "Package.resolved").read_text())["pins"]
+    assert pins and {name.lower(): version for name, version in named} == {pin["identity"]: pin["state"]["version"] for pin in pins}
 
 
 def test_every_command_has_a_manual_page_and_completions(package, tmp_path):

@@ -4,9 +4,8 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
-internal import HTTPTypes
-internal import Hummingbird
 internal import NIOCore
+internal import NIOHTTP1
 internal import Primitives
 internal import Settings
 
@@ -25,7 +24,7 @@ extension APIRoutes {
       _ path: String, _ access: RouteAccess,
       _ handler: @escaping @Sendable (Request, APICaller) async throws -> Response
     ) {
-      table.add(Route(method: .get, path: path, access: access, handler: handler))
+      table.add(Route(method: .GET, path: path, access: access, handler: handler))
     }
     add("/healthz", .open) { _, _ in try json(["node": agent.node.text, "version": Software.version]) }
     add("/v1/access", .open) { _, caller in
@@ -35,7 +34,7 @@ extension APIRoutes {
     add("/metrics", .metrics) { _, _ in await metrics(agent) }
     add(Endpoints.events.path, Endpoints.events.access) { request, _ in try events(request, agent.events, status) }
     add(Endpoints.leader.path, Endpoints.leader.access) { request, _ in
-      try json(leader(of: String(request.uri.path.split(separator: "/").last ?? ""), agent))
+      try json(leader(of: String(request.path.split(separator: "/").last ?? ""), agent))
     }
     table.get(Endpoints.status) { _ in await agent.status() }
     table.get(Endpoints.members) { _ in await agent.sources().members }
@@ -76,8 +75,7 @@ extension APIRoutes {
     var metrics = MetricsText(sources, try? await agent.figures())
     for part in agent.parts { part.addMetrics(to: &metrics, sources) }
     return Response(
-      status: .ok, headers: [.contentType: MetricsText.contentType],
-      body: ResponseBody(byteBuffer: ByteBuffer(string: metrics.description)))
+      headers: ["Content-Type": MetricsText.contentType], body: .bytes(ByteBuffer(string: metrics.description)))
   }
 
   /// Answers 503 on every other node, so that a balancer or a client library finds the leader by asking all.

@@ -4,13 +4,10 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import FoundationEssentials
-internal import HTTPTypes
-internal import Hummingbird
 internal import NIOCore
+internal import NIOHTTP1
 
-struct APIRoutes: HTTPResponder {
-  typealias Context = APICaller
-
+struct APIRoutes: Sendable {
   /// Longer bodies are refused with 413.
   static let maximumBodyByteCount = 64 * 1024
 
@@ -18,16 +15,11 @@ struct APIRoutes: HTTPResponder {
 
   init(_ environment: APIEnvironment) { routes = Self.table(environment) }
 
-  func respond(to request: Request, context: Context) async throws -> Response {
-    let response = try await answer(request, context)
-    return request.method == .head ? response.createHeadResponse() : response
-  }
-
   func route(for request: Request) -> Route? {
     // HAProxy's checks use OPTIONS by default.
-    let isCheck = request.method == .options && request.uri.path.hasPrefix("/v1/leader/")
-    let method: HTTPRequest.Method = request.method == .head || isCheck ? .get : request.method
-    return candidates(request.uri.path).first { $0.method == method }
+    let isCheck = request.method == .OPTIONS && request.path.hasPrefix("/v1/leader/")
+    let method: HTTPMethod = request.method == .HEAD || isCheck ? .GET : request.method
+    return candidates(request.path).first { $0.method == method }
   }
 
   private func candidates(_ path: String) -> [Route] {
@@ -41,23 +33,23 @@ struct APIRoutes: HTTPResponder {
       throw Refusal(.notFound, "there is no endpoint \(path); available: GET /, GET /openapi.json, \(known)")
     }
     var response = try Self.refuse(Refusal(.wrongMethod, "\(path) accepts only \(allowed)"))
-    response.headers[.allow] = allowed
+    response.headers.add(name: "Allow", value: allowed)
     return response
   }
 
-  private func answer(_ request: Request, _ context: Context) async throws -> Response {
+  func respond(to request: Request, from caller: APICaller) async throws -> Response {
     do {
-      guard let route = route(for: request) else { return try refuseUnknown(request.uri.path) }
-      if let refusal = await context.refusal(of: route.access) { throw refusal }
-      if route.method == .post, request.uri.queryParameters["check"] != nil {
+      guard let route = route(for: request) else { return try refuseUnknown(request.path) }
+      if let refusal = await caller.refusal(of: route.access) { throw refusal }
+      if route.method == .POST, request.parameter("check") != nil {
         throw Refusal(.invalid, "nothing was done: for a dry run, send \"check\": true in the body, not in the URL")
       }
-      return try await route.handler(request, context)
+      return try await route.handler(request, caller)
     } catch let refusal as Refusal {
       return try Self.refuse(refusal)
     } catch is NIOTooManyBytesError {
       return try Self.json(
-        APIError(error: "the body is longer than \(Self.maximumBodyByteCount) bytes"), .contentTooLarge)
+        APIError(error: "the body is longer than \(Self.maximumBodyByteCount) bytes"), .payloadTooLarge)
     } catch {
       return try Self.json(APIError(error: "internal error: \(error)"), .internalServerError)
     }
@@ -65,15 +57,14 @@ struct APIRoutes: HTTPResponder {
 
   // MARK: JSON
 
-  static func body<Body: Decodable>(of request: Request) async throws -> Body {
-    let buffer = try await request.body.collect(upTo: maximumBodyByteCount)
-    guard buffer.readableBytes <= maximumBodyByteCount else {
+  static func body<Body: Decodable>(of request: Request) throws -> Body {
+    guard request.body.readableBytes <= maximumBodyByteCount else {
       throw NIOTooManyBytesError(maxBytes: maximumBodyByteCount)
     }
     do {
-      return try JSONDecoder().decode(Body.self, from: Data(buffer.readableBytesView))
+      return try JSONDecoder().decode(Body.self, from: Data(request.body.readableBytesView))
     } catch let error as DecodingError {
-      throw Refusal(.invalid, "the body is not valid for \(request.uri.path): \(describe(error))")
+      throw Refusal(.invalid, "the body is not valid for \(request.path): \(describe(error))")
     }
   }
 
@@ -97,14 +88,18 @@ struct APIRoutes: HTTPResponder {
     return String(decoding: try encoder.encode(value), as: UTF8.self) + "\n"
   }
 
-  static func json(_ value: some Encodable, _ status: HTTPResponse.Status = .ok) throws -> Response {
-    let body = ResponseBody(byteBuffer: ByteBuffer(string: try line(value)))
-    return Response(status: status, headers: [.contentType: "application/json"], body: body)
+  static func json(_ value: some Encodable, _ status: HTTPResponseStatus = .ok) throws -> Response {
+    let body = ByteBuffer(string: try line(value))
+    return Response(status: status, headers: ["Content-Type": "application/json"], body: .bytes(body))
+  }
+
+  static func refuseTarget() throws -> Response {
+    try refuse(Refusal(.invalid, "the request target is not an ASCII path"))
   }
 
   static func refuse(_ refusal: Refusal) throws -> Response {
-    var response = try json(refusal.body, .init(code: refusal.status))
-    if refusal.status == 401 { response.headers[.wwwAuthenticate] = "Bearer realm=\"afloat\"" }
+    var response = try json(refusal.body, .init(statusCode: refusal.status))
+    if refusal.status == 401 { response.headers.add(name: "WWW-Authenticate", value: "Bearer realm=\"afloat\"") }
     return response
   }
 }

@@ -3,9 +3,8 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
-internal import HTTPTypes
-internal import Hummingbird
 internal import NIOCore
+internal import NIOHTTP1
 
 struct EventStream: Sendable {
   private static let statusPause = Duration.seconds(1)
@@ -25,13 +24,14 @@ struct EventStream: Sendable {
   var response: Response {
     // The opening is made here, so that the limit on callers without a token covers its cost.
     let opening = Result { try self.opening() }
-    var fields: HTTPFields = [.contentType: "text/event-stream", .cacheControl: "no-store"]
-    // Without it nginx holds the events back.
-    if let name = HTTPField.Name("X-Accel-Buffering") { fields[name] = "no" }
-    return Response(status: .ok, headers: fields, body: ResponseBody { try await write(opening.get(), to: &$0) })
+    // Without the last field, nginx holds the events back.
+    let fields: HTTPHeaders = [
+      "Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no",
+    ]
+    return Response(headers: fields, body: .stream { try await write(opening.get(), to: $0) })
   }
 
-  private func write(_ opening: (text: String, cursor: Int), to writer: inout any ResponseBodyWriter) async throws {
+  private func write(_ opening: (text: String, cursor: Int), to writer: Response.Writer) async throws {
     let occasions = makeOccasions()
     var (text, cursor) = opening
     for await _ in occasions {
@@ -39,11 +39,10 @@ struct EventStream: Sendable {
       if news.events.count < news.cursor - cursor { text += Self.gap }
       text += try Self.frames(news.events)
       if let status { text += try await status.frame() }
-      try await writer.write(ByteBuffer(string: text.isEmpty ? ": quiet\n\n" : text))
+      try await writer(ByteBuffer(string: text.isEmpty ? ": quiet\n\n" : text))
       (text, cursor) = ("", news.cursor)
       try await Task.sleep(for: Self.shortestPause)
     }
-    try await writer.finish(nil)
   }
 
   private func opening() throws -> (text: String, cursor: Int) {

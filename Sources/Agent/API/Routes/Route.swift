@@ -2,12 +2,11 @@
 
 internal import APIModel
 internal import AgentKit
-internal import HTTPTypes
-internal import Hummingbird
+internal import NIOHTTP1
 internal import Settings
 
 struct Route: Sendable {
-  var method: HTTPRequest.Method
+  var method: HTTPMethod
   /// A segment in capitals stands for any name.
   var path: String
   var access: RouteAccess
@@ -31,7 +30,7 @@ final class RouteList: RouteTable {
     _ endpoint: APIEndpoint<NoBody, Value>, _ handler: @escaping @Sendable (APICall) async throws -> Value
   ) {
     add(
-      Route(method: .get, path: endpoint.path, access: endpoint.access) {
+      Route(method: .GET, path: endpoint.path, access: endpoint.access) {
         try APIRoutes.json(await handler(APICall($0, $1)))
       })
   }
@@ -42,14 +41,14 @@ final class RouteList: RouteTable {
   ) { post(endpoint, status: { _ in .ok }, handler, preflight: preflight) }
 
   func post<Body, Value>(
-    _ endpoint: APIEndpoint<Body, Value>, status: @escaping @Sendable (Value) -> HTTPResponse.Status,
+    _ endpoint: APIEndpoint<Body, Value>, status: @escaping @Sendable (Value) -> HTTPResponseStatus,
     _ handler: @escaping @Sendable (Body, APICall) async throws -> Value,
     preflight: (@Sendable (Body) async throws -> Preflight)?
   ) {
-    let route = Route(method: .post, path: endpoint.path, access: endpoint.access) { request, caller in
+    let route = Route(method: .POST, path: endpoint.path, access: endpoint.access) { request, caller in
       let call = APICall(request, caller)
       if let nothing = NoBody() as? Body { return try APIRoutes.json(await handler(nothing, call)) }
-      let order: Order<Body> = try await APIRoutes.body(of: request)
+      let order: Order<Body> = try APIRoutes.body(of: request)
       if case .network = caller, let field = order.mistypedCheck {
         throw Refusal(.invalid, "there is no field \"\(field)\", so nothing was done (did you mean \"check\"?)")
       }
@@ -68,7 +67,7 @@ final class RouteList: RouteTable {
 
 extension APICall {
   fileprivate init(_ request: Request, _ caller: APICaller) {
-    self.init(parameter: { request.uri.queryParameters[$0[...]].map(String.init) }, isRoot: { await caller.isRoot })
+    self.init(parameter: { request.parameter($0) }, isRoot: { await caller.isRoot })
   }
 }
 

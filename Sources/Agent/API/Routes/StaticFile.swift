@@ -2,9 +2,8 @@
 
 internal import APIModel
 internal import AgentKit
-internal import HTTPTypes
-internal import Hummingbird
 internal import NIOCore
+internal import NIOHTTP1
 internal import Primitives
 
 struct StaticFile: Sendable {
@@ -33,15 +32,15 @@ struct StaticFile: Sendable {
     guard let type = types.first(where: { name.hasSuffix($0.key) })?.value,
       let text = embeddedFiles.first(where: { $0.name == name })?.text
     else { return nil }
-    return Route(method: .get, path: path, access: .open) { request, _ in
+    return Route(method: .GET, path: path, access: .open) { request, _ in
       StaticFile(text: text, type: type).answer(request)
     }
   }
 
   private func answer(_ request: Request) -> Response {
     let tag = "\"\(APISources.hexadecimal(StableHash.hash(text.utf8Start, text.utf8CodeUnitCount)))\""
-    let fields: HTTPFields = [.contentType: type, .eTag: tag, .cacheControl: "no-cache"]
-    if request.headers[.ifNoneMatch]?.contains(tag) == true { return Response(status: .notModified, headers: fields) }
-    return Response(status: .ok, headers: fields, body: ResponseBody(byteBuffer: ByteBuffer(staticString: text)))
+    let fields: HTTPHeaders = ["Content-Type": type, "ETag": tag, "Cache-Control": "no-cache"]
+    if request.header("If-None-Match")?.contains(tag) == true { return Response(status: .notModified, headers: fields) }
+    return Response(headers: fields, body: .bytes(ByteBuffer(staticString: text)))
   }
 }

@@ -3,13 +3,12 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
-internal import Hummingbird
 internal import Kernel
 internal import NIOCore
 internal import Primitives
 internal import Settings
 
-enum APICaller: InitializableFromSource, Sendable {
+enum APICaller: Sendable {
   case socket(any Channel)
   case network(Primitives.IPAddress, TokenCheck.Outcome, Configuration.API)
 
@@ -21,8 +20,6 @@ enum APICaller: InitializableFromSource, Sendable {
   }
   /// SO_PEERCRED.
   private static let peerCredentials: Int32 = 17
-
-  init(source: ApplicationRequestContextSource) { self = .socket(source.channel) }
 
   func refusal(of access: RouteAccess) async -> Refusal? {
     if case .network(_, let token, let api) = self {

@@ -1,4 +1,4 @@
-// One connection from the network: gathers a whole request within its limits, and only then starts a task for the answer.
+// One connection of `HTTPServer`: gathers a whole request within its limits, and only then starts a task for the answer.
 // The pipeline reads no further request until that answer has ended.
 
 internal import NIOCore
@@ -11,24 +11,29 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
   /// An event that closes the connection, after the answer to an order that is under way.
   struct Retirement: Sendable {}
+  /// An event that closes the connection after any response that is under way.
+  struct Shutdown: Sendable {}
 
-  /// From the accept to the end of the first request, and from an answer to the end of the next request.
-  private static let firstRequestTime = TimeAmount.seconds(10)
-  private static let nextRequestTime = TimeAmount.seconds(30)
-
+  private let limits: HTTPServer.Limits
   private let answer: @Sendable (HTTPRequestHead, ByteBuffer) async -> Void
   private var head: HTTPRequestHead?
   private var body = ByteBuffer()
   private var task: Task<Void, Never>?
   private var deadline: Scheduled<Void>?
   private var isLast = false
+  /// Completes once the kernel has taken the last response.
+  private var sent: EventLoopFuture<Void>?
 
-  init(answer: @escaping @Sendable (HTTPRequestHead, ByteBuffer) async -> Void) { self.answer = answer }
+  init(_ limits: HTTPServer.Limits, answer: @escaping @Sendable (HTTPRequestHead, ByteBuffer) async -> Void) {
+    (self.limits, self.answer) = (limits, answer)
+  }
 
   /// An order runs to its end, also when its client has gone.
   private var isObeying: Bool { task != nil && head?.method == .POST }
 
-  func handlerAdded(context: ChannelHandlerContext) { deadline = context.channel.close(after: Self.firstRequestTime) }
+  func handlerAdded(context: ChannelHandlerContext) {
+    deadline = limits.timeouts.map { context.channel.close(after: $0.firstRequest) }
+  }
 
   func handlerRemoved(context: ChannelHandlerContext) {
     deadline?.cancel()
@@ -45,7 +50,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     case .end:
       guard let head else { return }
       deadline?.cancel()
-      isLast = head.isLast
+      isLast = limits.isLast(head)
       task = Task { [answer, body] in await answer(head, body) }
       body = ByteBuffer()
     }
@@ -53,26 +58,31 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
   func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
     if case .end = unwrapOutboundIn(data) {
-      let channel = context.channel
-      task = nil
-      deadline = channel.close(after: Self.nextRequestTime)
-      if isLast { promise?.futureResult.whenComplete { _ in channel.close(promise: nil) } }
+      (task, sent) = (nil, promise?.futureResult)
+      deadline = limits.timeouts.map { context.channel.close(after: $0.nextRequest) }
+      if isLast { closeOnceSent(context.channel) }
     }
     context.write(data, promise: promise)
   }
 
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-    guard event is Retirement else { return }
-    isLast = true
-    if !isObeying { context.close(promise: nil) }
+    switch event {
+    case is Retirement:
+      isLast = true
+      if !isObeying { context.close(promise: nil) }
+    // A client such as socat ends its direction after the request, and still waits for the response.
+    case ChannelEvent.inputClosed, is Shutdown:
+      isLast = true
+      if task == nil { closeOnceSent(context.channel) }
+    default: break
+    }
+  }
+
+  private func closeOnceSent(_ channel: any Channel) {
+    (sent ?? channel.eventLoop.makeSucceededVoidFuture()).whenComplete { _ in channel.close(promise: nil) }
   }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
-}
-
-extension HTTPRequestHead {
-  /// The decoder reads nothing behind a request for another protocol.
-  var isLast: Bool { !isKeepAlive || version != .http1_1 || method == .CONNECT || headers.contains(name: "upgrade") }
 }
 
 extension Channel {

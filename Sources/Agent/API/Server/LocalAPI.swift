@@ -1,14 +1,16 @@
 // The local API's server: HTTP over the Unix socket RUN_DIR/afloat.sock, for root and the socket's group.
 
-internal import Hummingbird
 package import Kernel
 package import Logging
+internal import NIOCore
+internal import NIOPosix
 internal import ServiceLifecycle
 internal import Settings
 
 package struct LocalAPI: Service {
   /// sockaddr_un holds 108 bytes with the final zero.
   package static let maximumPathByteCount = 107
+  private static let backlog: Int32 = 256
 
   private let path: String
   /// May use the API, besides root; nil: the usual one.
@@ -16,6 +18,7 @@ package struct LocalAPI: Service {
   private let environment: APIEnvironment
   private let logger: Logger
   private let onListening: @Sendable () -> Void
+  private let loop: MultiThreadedEventLoopGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
   package init(
     path: String, group: String?, environment: APIEnvironment, logger: Logger,
@@ -36,32 +39,21 @@ package struct LocalAPI: Service {
   }
 
   package func run() async throws {
-    var quiet = logger
-    // The framework's own lines say nothing that ours do not.
-    quiet.logLevel = .warning
-    let application = Application(
-      responder: APIRoutes(environment),
-      configuration: ApplicationConfiguration(address: .unixDomainSocket(path: path), serverName: "afloat"),
-      onServerRunning: { [path, group, logger, onListening] _ in
-        do {
-          // Created under a umask that gives others nothing.
-          try Self.grant(path, to: group)
-          try Files.changeMode(path, to: 0o660)
-        } catch { logger.error("\(error)") }
-        logger.info("API listening", metadata: ["socket": "\(path)"])
-        onListening()
-      },
-      logger: quiet)
-    try await withThrowingTaskGroup(of: Void.self) { group in
-      group.addTask { try await application.run() }
-      group.addTask {
-        // A client that holds a request open must not hold up the stop.
-        try await gracefulShutdown()
-        try await Task.sleep(for: .seconds(1))
-      }
-      _ = try await group.next()
-      group.cancelAll()
-      do { try await group.waitForAll() } catch is CancellationError {}
-    }
+    let connections = SocketConnections(APIRoutes(environment))
+    let listener = try await ServerBootstrap.accepting(on: loop, connections.admit)
+      .serverChannelOption(.backlog, value: Self.backlog)
+      .childChannelOption(.allowRemoteHalfClosure, value: true)
+      .bind(unixDomainSocketPath: path, cleanupExistingSocketFile: true).get()
+    do {
+      // Created under a umask that gives others nothing.
+      try Self.grant(path, to: group)
+      try Files.changeMode(path, to: 0o660)
+    } catch { logger.error("\(error)") }
+    logger.info("API listening", metadata: ["socket": "\(path)"])
+    onListening()
+    // Only a cancellation throws, and it ends the server too.
+    try? await gracefulShutdown()
+    try? await listener.close()
+    await connections.close()
   }
 }

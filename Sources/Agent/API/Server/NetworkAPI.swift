@@ -86,10 +86,9 @@ package actor NetworkAPI: AgentPart {
       try ListeningSocket.checkIsFree(endpoint)
       var opened = try ListeningSocket.open(endpoint, .init(count: 1, backlog: Self.backlog))
       guard let socket = opened.takeFirst() else { preconditionFailure("one socket was asked for") }
-      sockets[endpoint] = ServerBootstrap(group: loop)
+      sockets[endpoint] = ServerBootstrap.accepting(on: loop, gate.admit)
         .childChannelOption(.maxMessagesPerRead, value: 1)
         .childChannelOption(.socketOption(.so_rcvbuf), value: Self.receiveByteCount)
-        .childChannelInitializer { channel in channel.eventLoop.makeCompletedFuture { try gate.admit(channel) } }
         .withBoundSocket(socket.release())
       faults[endpoint] = nil
       logger.info("API listening", metadata: ["address": "\(endpoint)"])

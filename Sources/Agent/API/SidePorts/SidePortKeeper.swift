@@ -108,9 +108,8 @@ package actor SidePortKeeper: AgentPart {
       raw = socket.release()
     }
     let server: SidePortServer = SidePortServer(port, balancerUser: balancerUser)
-    let listener: EventLoopFuture<any Channel> = ServerBootstrap(group: loop)
+    let listener: EventLoopFuture<any Channel> = ServerBootstrap.accepting(on: loop, server.admit)
       .childChannelOption(.maxMessagesPerRead, value: 1)
-      .childChannelInitializer { channel in channel.eventLoop.makeCompletedFuture { try server.admit(channel) } }
       .withBoundSocket(raw)
     opened[port.place] = Opened(server: server, listener: listener, file: file)
   }

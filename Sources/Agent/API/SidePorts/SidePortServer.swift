@@ -14,13 +14,10 @@ final class SidePortServer: Sendable {
     static func == (left: Self, right: Self) -> Bool { left.channel === right.channel }
   }
 
-  /// Longer heads are refused with 400.
-  private static let maximumHeadByteCount: Int = 65_536
-  /// A client that takes longer to read a response is closed.
-  private static let writeTime: TimeAmount = .seconds(30)
-
   let port: SidePort
   private let balancerUser: String
+  /// Each connection has one request, so the balancer keeps none that a deadline could close under it.
+  private let server: HTTPServer = HTTPServer(.init(headByteCount: 65_536, fieldCount: 256, keepsAlive: false))
   /// Nil once the port is closed.
   private let connections: Mutex<ConnectionBook<Connection>?> = Mutex(ConnectionBook())
 
@@ -45,7 +42,7 @@ final class SidePortServer: Sendable {
     surplus?.channel.close(promise: nil)
     channel.closeFuture.whenComplete { _ in self.connections.withLock { $0?.remove(connection) } }
     switch port.speech {
-    case .http(let respond): try serveHTTP(on: channel, respond)
+    case .http(let respond): try server.serve(channel) { head, _ in await Self.response(to: head, respond) }
     case .dialogue(let begin):
       try channel.syncOptions?.setOption(.allowRemoteHalfClosure, value: true)
       let stream = try NIOAsyncChannel<ByteBuffer, ByteBuffer>(wrappingChannelSynchronously: channel)
@@ -78,43 +75,18 @@ final class SidePortServer: Sendable {
     }
   }
 
-  private func serveHTTP(on channel: any Channel, _ respond: @escaping @Sendable (PlainRequest) async -> PlainResponse)
-    throws
+  private static func response(to head: HTTPRequestHead, _ respond: (PlainRequest) async -> PlainResponse) async
+    -> Response
   {
-    var limits: NIOHTTPDecoderLimitConfiguration = NIOHTTPDecoderLimitConfiguration()
-    (limits.maxHeaderFieldSize, limits.maxHeaderListSize) = (Self.maximumHeadByteCount, Self.maximumHeadByteCount)
-    let pipeline: ChannelPipeline.SynchronousOperations = channel.pipeline.syncOperations
-    try pipeline.configureHTTPServerPipeline(
-      withPipeliningAssistance: true, withErrorHandling: true, withOutboundHeaderValidation: false,
-      withEncoderConfiguration: .init(), withDecoderLimitConfiguration: limits)
-    try pipeline.addHandler(
-      ConnectionHandler { head, _ in
-        let response: PlainResponse =
-          [.GET, .HEAD, .OPTIONS].contains(head.method)
-          ? await respond(PlainRequest(target: head.uri) { head.headers[$0] })
-          : PlainResponse(405, "This page is read-only.\n")
-        try? await Self.send(response, for: head, to: channel)
-        channel.close(promise: nil)
-      })
-  }
-
-  /// Each connection has one request, so the balancer keeps none that a deadline could close under it.
-  private static func send(_ response: PlainResponse, for request: HTTPRequestHead, to channel: any Channel)
-    async throws
-  {
-    let body: ByteBuffer = ByteBuffer(string: response.body)
+    let plain: PlainResponse =
+      [.GET, .HEAD, .OPTIONS].contains(head.method)
+      ? await respond(PlainRequest(target: head.uri) { head.headers[$0] })
+      : PlainResponse(405, "This page is read-only.\n")
     let fields: HTTPHeaders = [
-      "Content-Type": response.contentType, "Content-Length": "\(body.readableBytes)", "Cache-Control": "no-cache",
-      "Connection": "close", "Allow": "GET, HEAD, OPTIONS", "X-Content-Type-Options": "nosniff",
-      "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'",
+      "Content-Type": plain.contentType, "Cache-Control": "no-cache", "Allow": "GET, HEAD, OPTIONS",
+      "X-Content-Type-Options": "nosniff", "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'",
     ]
-    let version: HTTPVersion = request.version == .http1_0 ? .http1_0 : .http1_1
-    let head: HTTPResponseHead = HTTPResponseHead(
-      version: version, status: .init(statusCode: response.status), headers: fields)
-    let deadline: Scheduled<Void> = channel.close(after: writeTime)
-    defer { deadline.cancel() }
-    channel.write(HTTPServerResponsePart.head(head), promise: nil)
-    if request.method != .HEAD { channel.write(HTTPServerResponsePart.body(.byteBuffer(body)), promise: nil) }
-    try await channel.writeAndFlush(HTTPServerResponsePart.end(nil)).get()
+    return Response(
+      status: .init(statusCode: plain.status), headers: fields, body: .bytes(ByteBuffer(string: plain.body)))
   }
 }
