@@ -64,13 +64,19 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(system)
     leader = system.wait_until_ok()
     before = system.rows(leader)
     closed, other = system.others(leader)
+
+    def assert_move_is_refused():
+        refused = leader.run("afloat", "move", "db", closed.name, check=False)
+        assert refused.returncode == 1 and f"{leader.name} cannot log in to the database on {closed.name}" in refused.stderr
+
     # The agent cannot evaluate this rule, so only the logins find it.
     closed.host.run("nft", CLOSE.replace("tcp dport", "meta length > 0 tcp dport"))
     system.wait_for_status(leader, f"{leader.name} cannot log in to the database on {closed.name}")
     system.wait_for_status(leader, f"it cannot log in to the database on {closed.name}")
-    refused = leader.run("afloat", "move", "db", closed.name, check=False)
-    assert refused.returncode == 1 and f"{leader.name} cannot log in to the database on {closed.name}" in refused.stderr
+    # The replica may still be synchronous now. The refusal names the same cause afterwards.
+    assert_move_is_refused()
     system.wait(lambda: f"{closed.name} follower no" in " ".join(system.shell(leader, "afloat services db").split()), "it not to count")
+    assert_move_is_refused()
     system.write(100)
     successor = system.fail_over(leader)
     system.assert_rows(successor, before + 100)

@@ -157,8 +157,13 @@ extension ServiceView {
   /// This view is the leader's.
   func requireSynchronous(_ node: NodeName) throws(Refusal) {
     guard copies.count > 1, !copies.contains(node) else { return }
+    // A replica that the leader cannot log in to stops being synchronous some seconds later.
+    let cause: String? = database?.signInErrors[node.text].map {
+      ": \(leader?.text ?? "the leader") cannot log in to the database on \(node): \($0)"
+    }
     throw Refusal(
       .conflict,
-      "\(node) is not a synchronous replica now, so it cannot take over (run `afloat services \(name)` to see why)")
+      "\(node) is not a synchronous replica now, so it cannot take over"
+        + (cause ?? " (run `afloat services \(name)` to see why)"))
   }
 }
