@@ -5,6 +5,7 @@ PYTHON ?= /usr/bin/python3
 PREFIX ?= /usr/local
 DESTDIR ?=
 RELEASE = .build/release
+QUICK = .build/quick/release
 PROGRAMS = afloat afloat-elector afloat-balancer
 RUN = $(PYTHON) integration/run_all.py
 # Benchmarks and proofs import `lab` and `support`.
@@ -12,15 +13,15 @@ SCRIPT = PYTHONPATH='$(CURDIR)/cluster:$(CURDIR)/integration' $(PYTHON)
 # Only a value on make's command line counts: AREA and BASE are common names in an environment.
 given = $(if $(filter command line,$(origin $(1))),$(2)='$(subst ','\'',$($(1)))')
 AREAS = $(call given,AREA,--area)
-# The demos use the release build only where one exists, because the optimiser would take most of a first run.
-DEMO_BUILD := $(if $(wildcard $(RELEASE)/afloat),programs,quick)
-DEMO = AFLOAT_BIN='$(CURDIR)/$(if $(filter quick,$(DEMO_BUILD)),.build/quick/release,$(RELEASE))' $(PYTHON)
+# The demos share the build of `make test`, unless the release build is newer. The optimiser would take most of a first run.
+DEMO_BUILD := $(shell [ $(RELEASE)/afloat -nt $(QUICK)/afloat ] 2> /dev/null && echo programs || echo quick)
+DEMO = AFLOAT_BIN='$(CURDIR)/$(if $(filter quick,$(DEMO_BUILD)),$(QUICK),$(RELEASE))' $(PYTHON)
 export SWIFT
 
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas costs test unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable clean test-upgrade prove judge run
+.PHONY: help dependencies build debug check areas costs test test-all unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable clean test-upgrade prove judge run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -31,7 +32,7 @@ packages-for-%:
 	@cluster/lab/install-dependencies $*
 
 dependencies:  ## install the Debian packages of all targets now; each target installs its own anyway
-	@cluster/lab/install-dependencies build lint package portable demo demo-sites test guest platforms judge benchmark
+	@cluster/lab/install-dependencies build lint package portable demo demo-sites test-all guest platforms judge benchmark
 
 build: packages-for-build  ## release build: .build/release/afloat with its two helper executables beside it
 	packaging/compile programs
@@ -40,25 +41,28 @@ build: packages-for-build  ## release build: .build/release/afloat with its two 
 debug: packages-for-build  ## debug build with the unit tests
 	packaging/compile debug
 
-check: packages-for-test  ## unit and integration tests of the areas that changed (since BASE=), or of AREA=tls,zone; minutes
+check: packages-for-test-all  ## unit and integration tests of the areas that changed (since BASE=), or of AREA=tls,zone; minutes
 	@$(RUN) check $(AREAS) $(call given,BASE,--base) -- $(ARGS)
 
 areas: packages-for-runner  ## list the areas
 	@$(RUN) areas
 
-test: packages-for-test  ## all areas without their slow tests, or AREA= with them, on the release build: unit, simulations, short fuzzing, integration
+test: packages-for-test  ## the quick run, without the optimiser: unit tests, short simulations, the main promises end to end
 	@$(RUN) test $(AREAS) -- $(ARGS)
 
-costs:  ## make the times of the last whole `make test` the ones by which jobs are scheduled
+test-all: packages-for-test-all  ## all areas without their slow tests, or AREA= with them, on the release build; WITHOUT=unit
+	@$(RUN) test-all $(AREAS) $(call given,WITHOUT,--without) -- $(ARGS)
+
+costs:  ## make the times of the last whole `make test` and `make test-all` the ones by which jobs are scheduled
 	cp .build/results/costs.txt integration/costs.txt
 
 unit: packages-for-build packages-for-runner  ## the unit tests alone
 	@$(RUN) unit $(AREAS)
 
-integration: packages-for-test  ## the integration tests alone, on the release build; ARGS="-s -k drain" goes to pytest
+integration: packages-for-test-all  ## the integration tests alone, on the release build; ARGS="-s -k drain" goes to pytest
 	@$(RUN) integration $(AREAS) -- $(ARGS)
 
-conformance: packages-for-test build  ## HTTP/1.1 against other parsers and suites; LLHTTP=, H1SPEC=, DESYNC=, CACHE_TESTS= name checked-out vectors of others
+conformance: packages-for-test-all build  ## HTTP/1.1 against other parsers and suites; LLHTTP=, H1SPEC=, DESYNC=, CACHE_TESTS= name checked-out vectors of others
 	@LLHTTP=$(LLHTTP) H1SPEC=$(H1SPEC) DESYNC=$(DESYNC) CACHE_TESTS=$(CACHE_TESTS) CONFORM_COUNT=$(CONFORM_COUNT) CONFORM_SEED=$(CONFORM_SEED) $(PYTHON) -m pytest integration/proxy/conformance -q $(ARGS)
 
 sim: packages-for-build packages-for-runner  ## simulate over many seeds: make sim SEEDS=1000 AREA=election
@@ -67,7 +71,7 @@ sim: packages-for-build packages-for-runner  ## simulate over many seeds: make s
 fuzz: packages-for-build packages-for-runner  ## run every fuzzer for a while: make fuzz SECONDS=120 AREA=http
 	@$(RUN) fuzz $(AREAS) --seconds $(or $(SECONDS_EACH),$(SECONDS),120)
 
-prove: packages-for-test packages-for-guest packages-for-platforms  ## the long proofs of AREA=, or without it those of all areas; they can take hours
+prove: packages-for-test-all packages-for-guest packages-for-platforms  ## the long proofs of AREA=, or without it those of all areas; they can take hours
 	@$(RUN) prove $(AREAS)
 
 judge: packages-for-judge build  ## every fault on every set-up, or CELLS="three */mtu"; ARGS=--help explains the marks and options
@@ -139,7 +143,7 @@ bench-zone: packages-for-benchmark build  ## 1,000 simulated servers and 200 rea
 bench-steering: packages-for-benchmark build  ## CPU of direct mode and the tunnel against HAProxy and nftables DNAT, judged by bars; 2 minutes
 	@$(SCRIPT) integration/benchmarks/bench_steering.py $(ARGS)
 
-run: packages-for-test packages-for-benchmark build  ## one script below integration/: ARGS="benchmarks/bench_memory.py --idle 9000"
+run: packages-for-test-all packages-for-benchmark build  ## one script below integration/: ARGS="benchmarks/bench_memory.py --idle 9000"
 	@$(SCRIPT) integration/$(or $(ARGS),$(error name a script: make run ARGS="benchmarks/bench_memory.py --help"))
 
 install: build  ## install under PREFIX (= /usr/local), below DESTDIR if that is set

@@ -12,11 +12,13 @@ from lab import Backend, Cluster, Lan, executables, sweep
 from lab.agent import available
 from lab.crashes import assert_no_crash
 from lab.violation import is_violation
+from runner import ROOT, plan
 from runner.jobs import MARKED_LOADS, VIOLATION
 from support.proxy import lone_balancer
 
 # At the default heartbeat, a host that stalls for 35 ms moves a VIP. So tests that share the machine get a slower one.
 CALM_HEARTBEAT, ELECTION_HEARTBEAT = "100ms", "40ms"
+UNOPTIMIZED = [os.path.realpath(ROOT / build.directory) for build in (plan.QUICK, plan.DEBUG)]
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -37,8 +39,8 @@ def pytest_sessionstart(session):
 
 
 def pytest_runtest_setup(item):
-    if item.get_closest_marker("optimized") and os.path.basename(os.path.realpath(executables())) == "debug":
-        pytest.skip("it measures the release build: make test AREA=…")
+    if item.get_closest_marker("optimized") and os.path.realpath(executables()) in UNOPTIMIZED:
+        pytest.skip("it measures the release build: make test-all AREA=…")
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)

@@ -20,6 +20,8 @@ from runner.progress import Progress
 
 # Seconds for each fuzzer.
 SHORT_FUZZING, LONG_FUZZING = 10, 120
+# The commands whose jobs have rows in the table of costs.
+MEASURED = ("test", "test-all")
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -31,9 +33,10 @@ def positive(text: str) -> int:
 
 def parse(words: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("command", choices=["areas", "check", "test", "unit", "integration", "simulation", "fuzz", "prove"])
+    parser.add_argument("command", choices=["areas", "check", "test", "test-all", "unit", "integration", "simulation", "fuzz", "prove"])
     parser.add_argument("--area", default="", help="names of areas, with commas between them")
     parser.add_argument("--base", default="", help="check: the commit from which changes count")
+    parser.add_argument("--without", choices=["unit"], help="test-all: leave out the unit tests, which `test` has run")
     parser.add_argument("--seeds", type=positive, help="simulation: histories of each kind")
     parser.add_argument("--seconds", type=positive, default=LONG_FUZZING, help="fuzz: seconds for each fuzzer")
     # Everything after `--` is for pytest.
@@ -64,7 +67,7 @@ def changed_areas(known: Sequence[Area], base: str) -> list[Area]:
 
 def skips_slow_tests(options: argparse.Namespace) -> bool:
     """The run of all areas has to fit the time of continuous integration."""
-    return options.command == "test" and not options.area
+    return options.command == "test-all" and not options.area
 
 
 def integration_jobs(options: argparse.Namespace, chosen: Sequence[Area], build: plan.Build) -> list[Job]:
@@ -76,21 +79,29 @@ def integration_jobs(options: argparse.Namespace, chosen: Sequence[Area], build:
     return [replace(plan.pytest_job("integration", [*options.pytest, *files], Load.ALONE, build), is_shown=True, limit=180 * plan.MINUTE)]
 
 
+def promise_jobs(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
+    """Arguments for pytest may leave an area without a test."""
+    return [replace(job, command=[*job.command, *options.pytest], may_be_empty=bool(options.pytest)) for job in plan.promise_jobs(chosen)]
+
+
 def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
     match options.command:
         case "check":
-            # Machines install the package, which holds the release build.
-            build = plan.RELEASE if any(area.machines for area in chosen) else plan.DEBUG
+            # Machines install a package, and the debug build's programs need the toolchain's libraries.
+            build = plan.QUICK if any(area.machines for area in chosen) else plan.DEBUG
             return plan.unit_jobs(chosen, build) + integration_jobs(options, chosen, build)
         case "test":
-            return (plan.unit_jobs(chosen, plan.RELEASE) + plan.fuzz_jobs(chosen, SHORT_FUZZING) + plan.simulation_jobs(chosen, None)
+            return plan.unit_jobs(chosen, plan.QUICK) + plan.simulation_jobs(chosen, plan.QUICK) + promise_jobs(options, chosen)
+        case "test-all":
+            unit = [] if options.without else plan.unit_jobs(chosen, plan.RELEASE)
+            return (unit + plan.fuzz_jobs(chosen, SHORT_FUZZING) + plan.simulation_jobs(chosen, plan.RELEASE)
                     + integration_jobs(options, chosen, plan.RELEASE))
         case "unit":
             return plan.unit_jobs(chosen, plan.DEBUG)
         case "integration":
             return integration_jobs(options, chosen, plan.RELEASE)
         case "simulation":
-            return [replace(job, is_shown=True) for job in plan.simulation_jobs(chosen, options.seeds)]
+            return [replace(job, is_shown=True) for job in plan.simulation_jobs(chosen, plan.RELEASE, options.seeds)]
         case "fuzz":
             return plan.fuzz_jobs(chosen, options.seconds)
         case _:
@@ -140,14 +151,17 @@ def main(words: Sequence[str]) -> int:
     RESULTS.mkdir(parents=True, exist_ok=True)
     print(f"running {len(jobs)} jobs; their logs are in {RESULTS.relative_to(ROOT)}", flush=True)
     run = partial(scheduler.run, directory=RESULTS, on_end=partial(report.print_end, directory=RESULTS))
-    runs_whole_areas = options.command in ("check", "test", "integration") and not options.pytest
+    runs_whole_areas = options.command in ("check", "test", "test-all", "integration") and not options.pytest
     outcomes = run(jobs, observe=Progress(jobs) if runs_whole_areas else None)
-    if skips_slow_tests(options) and not options.pytest:
-        costs.write(RESULTS / costs.TABLE.name, outcomes)
+    if options.command in MEASURED and not options.area and not options.pytest:
+        names = {job.name for command in MEASURED for job in plan.with_builds(jobs_of(parse([command]), known))}
+        costs.write(RESULTS / costs.TABLE.name, outcomes, names)
     # Arguments such as -x may have kept other tests from running, which a second try would hide.
     flaky = [] if options.pytest else second_try.repeat_failures(outcomes, run)
     report.print_times(outcomes)
-    if runs_whole_areas:
+    if options.command == "test":
+        print("This was the quick run. `make test-all` runs all tests and the fuzzers, on the release build.")
+    elif runs_whole_areas:
         report.print_left_out(areas.left_to_proofs(chosen) | (areas.slow_tests(chosen) if skips_slow_tests(options) else {}))
     return report.print_verdict(outcomes, flaky)
 

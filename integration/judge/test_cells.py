@@ -16,7 +16,7 @@ CHOICE = [
     "dns/late-port/standby", "members/route/standby", "outside/restart/holder", "fast/power/holder",
     "service/deaf/holder", "cloud/power/holder", "joined/reused-address/cluster", "peer/power/holder",
 ]
-# No other test of `make test` shows these moves.
+# No other test of `make test-all` shows these moves.
 FURTHER = ["plain/fw-vip/holder", "service/route/holder", "bgp/fw-lan-only/holder"]
 
 

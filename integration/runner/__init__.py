@@ -1,4 +1,4 @@
-"""The runner behind `make check`, `make test` and `make prove`: areas become jobs, which share the machine."""
+"""The runner behind `make check`, `make test`, `make test-all` and `make prove`: areas become jobs, which share the machine."""
 
 from support import ROOT
 

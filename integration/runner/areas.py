@@ -27,6 +27,7 @@ class Area:
     paths: Sequence[str] = ()
     unit: Sequence[str] = ()
     tests: Sequence[str] = ()
+    promises: Sequence[str] = ()
     long_tests: Sequence[str] = ()
     simulations: dict[str, str] = field(default_factory=dict)
     fuzzers: Sequence[str] = ()

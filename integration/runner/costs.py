@@ -1,6 +1,6 @@
 """The measured time and CPU of each job, by which the scheduler orders and admits jobs. `make costs` updates the table."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cache
 from pathlib import Path
 
@@ -8,22 +8,26 @@ from . import ROOT
 from .jobs import TYPICAL_COST, Cost, Outcome
 
 TABLE = ROOT / "integration" / "costs.txt"
-HEADER = "# Seconds, CPU seconds and name of each job of `make test`. `make costs` copies them from the last run of all areas.\n"
+HEADER = "# Seconds, CPU seconds and name of each job of `make test` and `make test-all`. `make costs` copies them from the last runs.\n"
 
 
-@cache
 def read(file: Path) -> dict[str, Cost]:
     rows = (line.split(maxsplit=2) for line in file.read_text().splitlines() if not line.startswith("#"))
     return {name: Cost(float(seconds), float(cpu_seconds)) for seconds, cpu_seconds, name in rows}
 
 
+@cache
+def _table() -> dict[str, Cost]:
+    return read(TABLE)
+
+
 def of(name: str, otherwise: Cost = TYPICAL_COST) -> Cost:
-    return read(TABLE).get(name, otherwise)
+    return _table().get(name, otherwise)
 
 
-def write(file: Path, outcomes: Iterable[Outcome]) -> None:
-    """A build that had little to do keeps its former cost, because the table describes a clean clone."""
-    costs = {}
+def write(file: Path, outcomes: Iterable[Outcome], names: Collection[str] = ()) -> None:
+    """A job of `names` that did not run keeps its cost. So does a build that had little to do: the table describes a clean clone."""
+    costs = {name: cost for name, cost in read(file if file.exists() else TABLE).items() if name in names}
     for outcome in outcomes:
         job, measured = outcome.job, Cost(max(outcome.ended - outcome.began, 1), outcome.cpu_seconds)
         is_incremental = not job.is_test and measured.cpu_seconds < job.cost.cpu_seconds / 4

@@ -1,5 +1,6 @@
 """Turns areas into the jobs of a check, a test run or a proof."""
 
+import math
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -9,7 +10,7 @@ from .areas import Area
 from .jobs import MARKED_LOADS, Cost, Job, Load
 
 PYTEST = ("/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
-SIMULATOR = ".build/release/afloat-sim"
+SIMULATOR = "afloat-sim"
 DEBUG_UNIT_TESTS = ".build/debug/afloatPackageTests.xctest"
 MINUTE = 60
 # Scripts find `lab` and `support` by this. pytest has the same directories in pytest.ini.
@@ -20,13 +21,17 @@ BYTECODE_CACHE = {"PYTHONDONTWRITEBYTECODE": ""}
 TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests", "ServicesFeatureTests")
 # The cost of a search or a proof. It keeps a core busy, and its time has not been measured.
 ONE_CORE = Cost(10 * MINUTE, 10 * MINUTE)
+# The quick build simulates this share of an area's seeds.
+QUICK_SHARE = 0.1
 
 
 @dataclass(frozen=True)
 class Build:
-    """`release` or `debug`."""
+    """One argument of packaging/compile."""
 
     name: str
+    # The directory of its programs, from the root.
+    directory: str
 
     def job(self) -> Job:
         return Job(self.job_name, self.job_name, ["packaging/compile", self.name], Load.SHARED, 60 * MINUTE, is_test=False,
@@ -36,19 +41,29 @@ class Build:
     def job_name(self) -> str:
         return f"{self.name} build"
 
+    def own(self, name: str) -> str:
+        """The name of a job that has another cost and another log on the quick build."""
+        return f"quick {name}" if self is QUICK else name
 
-RELEASE, DEBUG = Build("release"), Build("debug")
+    @property
+    def environment(self) -> dict[str, str]:
+        """A caller may name other programs for tests of the release build."""
+        return {} if self is RELEASE else {"AFLOAT_BIN": str(ROOT / self.directory)}
 
 
-def _preparation(name: str, module: str, function: str, load: Load, needs: Sequence[str] = ()) -> Job:
+RELEASE, QUICK, DEBUG = Build("release", ".build/release"), Build("quick", ".build/quick/release"), Build("debug", ".build/debug")
+
+
+def _preparation(name: str, module: str, function: str, load: Load) -> Job:
     """A test would make the same on demand, but its job would then wait with a share of the machine."""
     command = [PYTEST[0], "-c", f"import {module}; {module}.{function}()"]
-    return Job(name, "lab", command, load, 20 * MINUTE, needs, SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(name))
+    return Job(name, "lab", command, load, 20 * MINUTE, environment=SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(name))
 
 
-def machine_preparations() -> list[Job]:
+def machine_preparations(build: Build) -> list[Job]:
+    package = _preparation(build.own("package"), "lab.package", "build_package", Load.SHARED)
     return [_preparation("root file system", "lab.machines", "root_layers", Load.BACKGROUND),
-            _preparation("package", "lab.package", "build_package", Load.SHARED, [RELEASE.job_name])]
+            replace(package, needs=[build.job_name], environment=SCRIPT_ENVIRONMENT | build.environment)]
 
 
 def _once(items: Iterable[str]) -> list[str]:
@@ -58,12 +73,12 @@ def _once(items: Iterable[str]) -> list[str]:
 def unit_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
     targets = _once(["TidyTests", *(target for area in areas for target in area.unit_targets())])
     jobs, program, needed = [], DEBUG_UNIT_TESTS, build.job_name
-    if build is RELEASE:
-        program, needed = str(unit_build.PROGRAM), "unit build"
+    if build is not DEBUG:
+        program, needed = str(unit_build.program(ROOT / build.directory)), build.own("unit build")
         # At idle priority, it may last as long as all integration tests together.
-        jobs.append(Job(needed, needed, [PYTEST[0], "-m", unit_build.__name__, *targets], Load.BACKGROUND, 120 * MINUTE,
-                        [build.job_name], SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(needed)))
-    for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.SHARED)):
+        jobs.append(Job(needed, "unit build", [PYTEST[0], "-m", unit_build.__name__, build.directory, *targets], Load.BACKGROUND,
+                        120 * MINUTE, [build.job_name], SCRIPT_ENVIRONMENT, is_test=False, cost=costs.of(needed)))
+    for name, is_timed, load in ((build.own("unit"), False, Load.BACKGROUND), (build.own("unit-timed"), True, Load.SHARED)):
         if chosen := [target for target in targets if (target in TIMED_TARGETS) == is_timed]:
             report = RESULTS / f"{name}.xml"
             command = [program, "--testing-library", "swift-testing", "--quiet", "--filter", f"^({'|'.join(chosen)})\\.",
@@ -74,8 +89,7 @@ def unit_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
 
 def pytest_job(name: str, arguments: Sequence[str], load: Load, build: Build) -> Job:
     report = RESULTS / f"{name.replace('/', '-')}.xml"
-    # A caller may name other programs for tests of the release build.
-    environment = BYTECODE_CACHE | ({"AFLOAT_BIN": str(ROOT / ".build" / build.name)} if build is DEBUG else {})
+    environment = BYTECODE_CACHE | build.environment
     return Job(name, "integration", [*PYTEST, *arguments, f"--junitxml={report}"], load, 20 * MINUTE, [build.job_name], environment, report,
                cost=costs.of(name))
 
@@ -99,22 +113,38 @@ def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "") -> li
         own = [pytest_job(name, ["-m", unmarked + narrowed, file], Load.SHARED, build)]
         own += [pytest_job(f"{name} ({mark})", ["-m", mark + narrowed, file], load, build)
                 for mark, load in MARKED_LOADS.items() if f"pytest.mark.{mark}" in text]
-        needs = [job.name for job in machine_preparations()] if file in on_machines else []
+        needs = [job.name for job in machine_preparations(build)] if file in on_machines else []
         jobs += [replace(job, needs=[*job.needs, *needs], may_be_empty=True) for job in own]
     return jobs
 
 
-def simulation_jobs(areas: Sequence[Area], seeds: int | None) -> list[Job]:
-    """The simulator stops at the first seed that breaks an invariant, so a simulation is one test."""
+def promise_jobs(areas: Sequence[Area]) -> list[Job]:
+    """A job for the main promises of each area, on the quick build."""
+    jobs = []
+    for area in (area for area in areas if area.promises):
+        job = pytest_job(QUICK.own(area.name), [f"integration/{test}" for test in area.promises], Load.SHARED, QUICK)
+        preparations = machine_preparations(QUICK) if area.machines else []
+        jobs.append(replace(job, needs=[*job.needs, *(one.name for one in preparations)]))
+    return jobs
+
+
+def simulation_jobs(areas: Sequence[Area], build: Build, seeds: int | None = None) -> list[Job]:
+    """The simulator stops at the first seed that breaks an invariant, so a simulation is one test.
+
+    The quick build leaves out the simulations of a single seed, which cannot be shortened.
+    """
     jobs = []
     for area in areas:
         for name, arguments in area.simulations.items():
-            words = arguments.split()
-            if seeds and "--seeds" in words:
-                words[words.index("--seeds") + 1] = str(seeds)
+            words, title = arguments.split(), build.own(f"simulation {name}")
+            if "--seeds" in words:
+                place = words.index("--seeds") + 1
+                words[place] = str(seeds or math.ceil(int(words[place]) * (QUICK_SHARE if build is QUICK else 1)))
+            elif build is QUICK:
+                continue
             limit = 24 * 60 * MINUTE if seeds else 60 * MINUTE
-            jobs.append(Job(f"simulation {name}", "simulation", [SIMULATOR, *words], Load.BACKGROUND, limit, [RELEASE.job_name],
-                            evidence=r"^seeds +[1-9]", cost=costs.of(f"simulation {name}")))
+            jobs.append(Job(title, "simulation", [f"{build.directory}/{SIMULATOR}", *words], Load.BACKGROUND, limit, [build.job_name],
+                            evidence=r"^seeds +[1-9]", cost=costs.of(title)))
     return jobs
 
 
@@ -137,8 +167,9 @@ def proof_jobs(areas: Sequence[Area]) -> list[Job]:
         for name, command in area.proofs.items():
             words = shlex.split(command)
             is_search = words[0] == "fuzz/run" or words[0].startswith("integration/election/models/")
-            load = Load.BACKGROUND if words[0] == "afloat-sim" else Load.SHARED if is_search else Load.ALONE
-            program = [SIMULATOR] if words[0] == "afloat-sim" else [PYTEST[0], words[0]] if words[0].endswith(".py") else words[:1]
+            load = Load.BACKGROUND if words[0] == SIMULATOR else Load.SHARED if is_search else Load.ALONE
+            first = f"{RELEASE.directory}/{SIMULATOR}" if words[0] == SIMULATOR else words[0]
+            program = [PYTEST[0], first] if first.endswith(".py") else [first]
             jobs.append(Job(f"proof {area.name} {name}", "proof", [*program, *words[1:]], load, 180 * MINUTE, [RELEASE.job_name],
                             SCRIPT_ENVIRONMENT, cost=ONE_CORE))
     return jobs
@@ -147,4 +178,6 @@ def proof_jobs(areas: Sequence[Area]) -> list[Job]:
 def with_builds(jobs: Sequence[Job]) -> list[Job]:
     """Adds the builds and preparations that these jobs need."""
     needed = {name for job in jobs for name in job.needs}
-    return [*(job for job in (RELEASE.job(), DEBUG.job(), *machine_preparations()) if job.name in needed), *jobs]
+    offered = {job.name: job for job in (RELEASE.job(), QUICK.job(), DEBUG.job(), *machine_preparations(RELEASE),
+                                         *machine_preparations(QUICK))}
+    return [*(job for name, job in offered.items() if name in needed), *jobs]

@@ -1,5 +1,6 @@
 """The table of areas leaves nothing out, and changed files lead to the right areas."""
 
+import ast
 import fnmatch
 import subprocess
 from dataclasses import replace
@@ -51,7 +52,7 @@ def test_only_a_listed_file_is_left_to_its_proof_and_counted(capsys):
 
 
 @pytest.mark.parametrize("words,marks", [
-    ("test", " and not slow"), ("prove", " and slow"), ("test --area fitness", ""), ("integration", ""),
+    ("test-all", " and not slow"), ("prove", " and slow"), ("test-all --area fitness", ""), ("integration", ""),
 ])
 def test_only_the_test_of_all_areas_leaves_slow_tests_to_the_proofs(words, marks):
     jobs = run_all.jobs_of(run_all.parse(words.split()), AREAS)
@@ -66,6 +67,39 @@ def test_a_marked_test_gets_a_job_of_its_load_and_machines_wait_for_the_package(
     assert jobs["features/zone/test_thousand.py (alone)"].load is Load.ALONE
     assert "package" in jobs["features/adoption/test_adopt_systemd.py"].needs
     assert {name for job in jobs.values() for name in job.needs} <= set(jobs)
+
+
+def jobs_of(words):
+    options = run_all.parse(words.split())
+    return {job.name: job for job in plan.with_builds(run_all.jobs_of(options, run_all.choose(options, AREAS)))}
+
+
+def builds_of(words):
+    return [job.command[1] for job in jobs_of(words).values() if job.command[0] == "packaging/compile"]
+
+
+@pytest.mark.parametrize("words,build", [
+    ("test", "quick"), ("test-all", "release"), ("check --area tls", "debug"), ("check --area postgresql,tls", "quick"),
+])
+def test_a_run_makes_one_build(words, build):
+    assert builds_of(words) == [build]
+
+
+def test_continuous_integration_runs_every_unit_test_once_and_loses_no_job():
+    whole, quick, rest = jobs_of("test-all"), jobs_of("test"), jobs_of("test-all --without unit")
+    assert set(whole) - set(rest) == {"unit build", "unit", "unit-timed"}
+    for name in ("unit", "unit-timed"):
+        choices = [job.command[job.command.index("--filter") + 1] for job in (whole[name], quick[f"quick {name}"])]
+        assert choices[0] == choices[1]
+
+
+def test_every_promise_is_a_test_of_its_area_that_may_run_beside_others():
+    promises = [(area, *promise.split("::")) for area in AREAS for promise in area.promises]
+    assert promises
+    for area, file, name in promises:
+        assert f"integration/{file}" in area.test_files()
+        (test,) = (node for node in ast.parse((ROOT / "integration" / file).read_text()).body if getattr(node, "name", "") == name)
+        assert [mark for mark in map(ast.unparse, test.decorator_list) if not mark.startswith("pytest.mark.parametrize")] == []
 
 
 def test_the_table_names_nothing_that_is_gone():

@@ -36,7 +36,7 @@ def make():
     shutil.rmtree(tree)
 
 
-@pytest.mark.parametrize("target", ["test", "demo"])
+@pytest.mark.parametrize("target", ["test", "test-all", "demo"])
 @pytest.mark.parametrize("version,expected", [("", "is missing"), ("6.2.4", "has version 6.2.4")])
 def test_a_missing_or_old_toolchain_is_named(make, target, version, expected):
     said = make(target, version)

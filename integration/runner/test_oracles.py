@@ -1,4 +1,4 @@
-"""`make test` runs every test whose oracle is a lost write, two leaders or a wrongly granted access, but soaks and version matrices."""
+"""`make test-all` runs every test whose oracle is a lost write, two leaders or a wrong access, but soaks and version matrices."""
 
 import ast
 
@@ -35,10 +35,10 @@ def left_out_oracles(source, is_left_out):
             and (is_left_out or any("slow" in names(decorator) for decorator in node.decorator_list))]
 
 
-def test_only_soaks_and_version_matrices_keep_an_oracle_out_of_make_test():
+def test_only_soaks_and_version_matrices_keep_an_oracle_out_of_make_test_all():
     usual = {ROOT / file for area in areas.load() for file in area.test_files()}
     found = {f"{path.relative_to(TOP)}::{name}" for pattern in ("test_*.py", "prove_*.py") for path in TOP.rglob(pattern)
              for name in left_out_oracles(path.read_text(), path not in usual)}
     excused = {entry: {test for test in found if entry in (test, test.partition("::")[0])} for entry in EXEMPT}
-    assert sorted(found.difference(*excused.values())) == [], "let `make test` run these"
+    assert sorted(found.difference(*excused.values())) == [], "let `make test-all` run these"
     assert [entry for entry, tests in excused.items() if not tests] == [], "remove these from EXEMPT"

@@ -99,6 +99,13 @@ def test_a_job_that_computes_more_than_expected_counts_with_its_real_cost(tmp_pa
         wait_until(running.has_ended, 30, "the job's end")
 
 
+def test_one_run_keeps_the_costs_of_the_other_and_drops_those_of_removed_jobs(run, tmp_path):
+    (tmp_path / "costs").write_text("7 3.0  other\n8 4.0  removed\n9 5.0  own\n")
+    costs.write(tmp_path / "costs", run([job("own")]), ["own", "other"])
+    table = costs.read(tmp_path / "costs")
+    assert set(table) == {"own", "other"} and table["other"] == Cost(7, 3) and table["own"] != Cost(9, 5)
+
+
 def test_waiting_jobs_run_side_by_side(run, tmp_path):
     os.mkfifo(tmp_path / "pipe")
     assert report.counts(run([job("reader", f"cat {tmp_path}/pipe"), job("writer", f"echo > {tmp_path}/pipe")])) == "2 passed, 0 failed"

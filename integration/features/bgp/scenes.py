@@ -9,7 +9,7 @@ from lab.routed import DAEMONS, VIP, VIP6
 
 
 def daemons(usual: str) -> list[str]:
-    """`make test` has time for one daemon in some tests, and `make prove` runs both."""
+    """`make test-all` has time for one daemon in some tests, and `make prove` runs both."""
     return list(DAEMONS) if os.environ.get("AFLOAT_ALL_DAEMONS") else [usual]
 
 
