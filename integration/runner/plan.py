@@ -149,13 +149,13 @@ def simulation_jobs(areas: Sequence[Area], build: Build, seeds: int | None = Non
 
 
 def fuzz_jobs(areas: Sequence[Area], seconds: int) -> list[Job]:
-    """A fuzzer runs by the clock, so only its build may be starved."""
+    """A fuzzer counts its CPU time, so it does the same work in the background."""
     jobs = []
     for target in _once(target for area in areas for target in area.fuzzers):
-        build = f"fuzz {target} build"
+        name, build = f"fuzz {target}", f"fuzz {target} build"
         jobs += [Job(build, "fuzz build", ["fuzz/run", target, "--build"], Load.BACKGROUND, 60 * MINUTE, is_test=False,
                      cost=costs.of(build)),
-                 Job(f"fuzz {target}", "fuzz", ["fuzz/run", target, str(seconds)], Load.SHARED, seconds + 5 * MINUTE, [build],
+                 Job(name, "fuzz", ["fuzz/run", target, str(seconds)], Load.BACKGROUND, 2 * seconds + 60 * MINUTE, [build],
                      evidence=r"number_of_executed_units: [1-9]", cost=Cost(seconds, seconds))]
     return jobs
 

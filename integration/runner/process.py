@@ -12,6 +12,7 @@ from pathlib import Path
 from . import ROOT
 from .jobs import Case, Cost, Job, Load, Outcome, Result, cases_of
 from .meter import Meter
+from .speed import Speed
 
 # Seconds between SIGINT and SIGKILL, in which a test removes its lab.
 GRACE = 20
@@ -49,10 +50,11 @@ class JobProcess:
     def seconds(self) -> float:
         return time.monotonic() - self._began
 
-    def observed(self) -> Job:
+    def observed(self, speed: Speed) -> Job:
         """The job with its cost so far, if that is higher than expected. Idle clusters compute too, so an overload feeds itself."""
-        cost = Cost(self.seconds(), self._meter.cpu_seconds()) if self.seconds() > SET_UP else self.job.cost
-        return replace(self.job, cost=cost) if cost.cores > self.job.cost.cores else self.job
+        expected = speed.applied(self.job)
+        cost = Cost(self.seconds(), self._meter.cpu_seconds()) if self.seconds() > SET_UP else expected.cost
+        return replace(expected, cost=cost) if cost.cores > expected.cost.cores else expected
 
     def has_ended(self) -> bool:
         """Also ends a process that is over its limit."""

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from .jobs import Case, Job, Load, Outcome, Result
 from .process import JobProcess
+from .speed import Speed
 
 CORES = len(os.sched_getaffinity(0))
 # Shared jobs get this share of the processors, on average. Background jobs use the rest.
@@ -56,12 +57,14 @@ def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None],
     running: list[JobProcess] = []
     outcomes: list[Outcome] = []
     succeeded: set[str] = set()
+    speed = Speed()
     try:
         while True:
             if not running or running[-1].seconds() >= STAGGER:
-                if job := next_job([one for one in pending if succeeded.issuperset(one.needs)], [one.observed() for one in running]):
-                    pending.remove(job)
-                    running.append(JobProcess(job, directory))
+                ready = {one.name: one for one in pending if succeeded.issuperset(one.needs)}
+                if job := next_job([speed.applied(one) for one in ready.values()], [one.observed(speed) for one in running]):
+                    pending.remove(ready[job.name])
+                    running.append(JobProcess(ready[job.name], directory))
                 elif not running:
                     break
             if observe:
@@ -69,6 +72,7 @@ def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None],
             time.sleep(POLL_INTERVAL)
             for outcome in _take_ended(running):
                 outcomes.append(outcome)
+                speed.note(outcome)
                 if not outcome.having(Result.FAILED):
                     succeeded.add(outcome.job.name)
                 on_end(outcome)

@@ -9,6 +9,7 @@ import pytest
 from lab import wait_until
 from runner import costs, process, progress, report, scheduler, second_try
 from runner.jobs import Case, Cost, Job, Load, Outcome, Result, cases_of
+from runner.speed import Speed
 
 PASSED = '<testcase classname="integration.a.test_b" name="test_c" time="1"/>'
 FAILED = '<testcase classname="integration.a.test_b" name="test_d"><failure/></testcase>'
@@ -52,6 +53,17 @@ def test_the_longest_jobs_start_until_their_costs_fill_the_processors():
     assert started(jobs) == "abc" and started(jobs, cores=4) == "abcde"
 
 
+@pytest.mark.parametrize("factor,count", [(0.5, 5), (1, 3), (3, 2)])
+def test_a_faster_machine_runs_more_jobs_at_once_and_a_slower_one_fewer(factor, count):
+    speed, half = Speed(), job("a", cost=Cost(100, 49))
+    for _ in range(100):
+        speed.note(Outcome(half, [Case("test", Result.PASSED)], cpu_seconds=49 * factor))
+        # These end early, so they say nothing about the machine.
+        speed.note(Outcome(half, [Case("test", Result.FAILED)]))
+        speed.note(Outcome(job("build", is_test=False, cost=Cost(600, 1100)), []))
+    assert len(started([speed.applied(job(name, cost=half.cost)) for name in "abcdefgh"])) == count
+
+
 def test_a_cheap_job_does_not_overtake_an_expensive_one():
     assert started([job("a", cost=Cost(9, 12)), job("b", cost=Cost(8, 12)), job("c", cost=Cost(7, 1))]) == "a"
 
@@ -93,7 +105,7 @@ def test_a_job_that_computes_more_than_expected_counts_with_its_real_cost(tmp_pa
     monkeypatch.setattr(process, "SET_UP", 0)
     running = process.JobProcess(job("a", "ulimit -t 20; while :; do :; done", cost=Cost(1000, 0)), tmp_path)
     try:
-        wait_until(lambda: running.observed().cost.cores > 0, 10, "a higher cost")
+        wait_until(lambda: running.observed(Speed()).cost.cores > 0, 10, "a higher cost")
     finally:
         running.terminate()
         wait_until(running.has_ended, 30, "the job's end")

@@ -17,6 +17,7 @@ from typing import Any
 KEPT_FLAGS = ("-Xcc", "-I", "-swift-version", "-enable-upcoming-feature", "-package-name", "-module-cache-path")
 # Their property tests would run many times longer without the optimiser.
 OPTIMIZED = ("Balancing", "HTTP1")
+COMPILER = ("packaging/tuned", "swiftc", "-Xfrontend", "-disable-llvm-verify")
 MAIN = "import Testing\nawait Testing.__swiftPMEntryPoint() as Never\n"
 
 
@@ -46,9 +47,9 @@ class Module:
         copies = [self._output / name for name in self.needed_copies()]
         flags = [word for place, flag in enumerate(self._arguments) if flag in KEPT_FLAGS for word in self._arguments[place:place + 2]]
         flags += [flag for flag in self._arguments if flag.startswith("-I/")]
-        command = ["swiftc", "-c", "-wmo", "-O" if self.name in OPTIMIZED else "-Onone", "-gline-tables-only", "-warnings-as-errors",
-                   "-parse-as-library", "-module-name", self.name, *options, *(f"-I{one}" for one in [*copies, self._modules]),
-                   *flags, *self._sources, "-o", str(self.object)]
+        command = [*COMPILER, "-c", "-wmo", "-O" if self.name in OPTIMIZED else "-Onone", "-gline-tables-only",
+                   "-warnings-as-errors", "-parse-as-library", "-module-name", self.name, *options,
+                   *(f"-I{one}" for one in [*copies, self._modules]), *flags, *self._sources, "-o", str(self.object)]
         inputs = [*map(Path, self._sources), *sorted(self._modules.glob("*.swiftmodule")), *(one / "module.o" for one in copies)]
         stamp, state = self.object.with_name("stamp"), repr((command, [file.stat().st_mtime_ns for file in inputs]))
         if stamp.exists() and stamp.read_text() == state:

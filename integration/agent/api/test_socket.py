@@ -68,7 +68,7 @@ def test_the_target_may_be_a_whole_url(agent, target):
 
 
 @pytest.mark.parametrize("query,count", [
-    ("limit=1", 1), ("limit=%31", 1), ("limits=0&limit=1&limit=0", 1), ("limit=1#0", 1), ("limit=1&since=2999-01-01T00%3A00%3a00Z", 0)])
+    ("limit=1", 1), ("limit=%31", 1), ("limits=0&limit=1&limit=0", 1), ("limit=1#0", 1), ("limit=1&since=2200-01-01T00%3A00%3a00Z", 0)])
 def test_parameters_are_decoded_and_the_first_one_counts(agent, query, count):
     assert len(json.loads(exchange(agent, f"GET /v1/events?{query} HTTP/1.0\r\n\r\n").partition("\r\n\r\n")[2])) == count
 
@@ -92,7 +92,8 @@ def test_only_root_may_send_a_command_that_runs_as_root(agent):
         return subprocess.run(command, capture_output=True, text=True, timeout=30, check=True).stdout
 
     assert status(AS_NOBODY, "http://localhost/v1/status") == "200"
-    assert status([], "-d", "{}", "http://localhost/v1/apply") == "400"
+    # Root gets as far as the refusal of a standalone node.
+    assert status([], "-d", "{}", "http://localhost/v1/apply") == "409"
     with invariant():
         assert status(AS_NOBODY, "-d", "{}", "http://localhost/v1/apply") == "403"
 
