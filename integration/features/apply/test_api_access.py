@@ -1,6 +1,6 @@
 """`api.tls: auto` and a read-only token come with one edit, and outlast a new key of the cluster."""
 
-from lab import invariant
+from lab import invariant, wait_until
 from lab.pki import replace
 from lab.zone import refused, succeeded
 
@@ -49,6 +49,20 @@ def test_a_rollback_revives_no_retired_token(members):
     assert "only API tokens" in refused(cluster["n1"].afloat("config", "rollback", "--all"))
     mistyped = text("third", 7).replace("127.0.0.1:7780", "192.0.2.111:7780, tls: auto")
     assert "192.0.2.111:7780, which is not" in cluster.apply(mistyped, "--check").stderr
+
+
+def test_a_removed_member_deletes_the_secrets_of_earlier_versions_but_no_file_of_its_own(members):
+    cluster = members()
+    for api in ("api: {listen: member:7780, tls: auto, read_token: file:read.token}\n", ""):
+        succeeded(cluster.apply(cluster.text + api, "--watch", "0", "--force"))
+    secrets = [cluster.file("n3", name) for name in ("api.token", "authority.key")]
+    assert all(file.exists() for file in secrets)
+    cluster.file("n3", "read.token").write_text("changed here")
+    succeeded(cluster["n1"].afloat("members", "remove", "n3"))
+    wait_until(lambda: not cluster["n3"].running(), 30, "the end of the removed member")
+    with invariant():
+        assert not any(file.exists() for file in secrets)
+    assert cluster.file("n3", "read.token").exists() and cluster.file("n1", "api.token").exists()
 
 
 def test_apply_loads_a_token_or_a_page_that_was_replaced_outside_the_directory(members):

@@ -22,15 +22,25 @@ struct Retirement {
   }
 
   /// Tokens, TLS keys and the contents of directories, as `apply` has sent them. A later join would publish the latter again.
-  /// A file that was changed here may be the only copy, so it stays.
+  /// The secrets of earlier versions count too, because a later version may name them again.
   private var distributedFiles: [String] {
-    guard let bundle = place.store.installed else { return [] }
-    let named = place.board.configuration.namedFiles(in: bundle.main.bytes, file: place.directory.file)
-    let secrets = named.secrets.compactMap(place.directory.name)
+    let (installed, file) = (place.store.installed, place.directory.file)
+    let earlier = place.store.entries.dropLast().compactMap { place.store.bundle($0.version.content) }
+    let names = earlier.flatMap {
+      secrets(in: $0, of: try? Configuration.parse($0.main.bytes, file: file), directories: [])
+    }
+    return Set(names + (installed.map { secrets(in: $0, of: place.board.configuration, directories: $0.owned) } ?? []))
+      .sorted()
+  }
+
+  /// A file that was changed here may be the only copy, so it stays.
+  private func secrets(in bundle: Bundle, of configuration: Configuration?, directories: [String]) -> [String] {
+    let named = configuration?.namedFiles(in: bundle.main.bytes, file: place.directory.file)
+    let secrets = named?.secrets.compactMap(place.directory.name) ?? []
     return bundle.files.filter { name, file in
-      (secrets.contains(name) || bundle.owned.contains { name.hasPrefix($0 + "/") } || file.holds("PRIVATE KEY-----"))
+      (secrets.contains(name) || directories.contains { name.hasPrefix($0 + "/") } || file.holds("PRIVATE KEY-----"))
         && (try? place.directory.read(name))?.bytes == file.bytes
-    }.keys.sorted()
+    }.map(\.key)
   }
 
   /// The unit would restart an agent that exits by itself.
