@@ -36,7 +36,7 @@ enum Optimized {
   /// For the inner loops of simulations and property tests, which would run many times longer in a debug build or in the quick one.
   /// A release build treats them as `byFunction`.
   case always
-  /// For code that runs once for a typed command, or mostly waits, and never loops over many bytes. It then compiles in a quarter
+  /// For code that runs once for a typed command, or mostly waits, and is no slower for its users. It then compiles in a quarter
   /// of the time. Looking up a type by its name would search all protocol conformances, so the compiler is told to avoid that.
   case never
   /// For code that is mostly the coding of messages, and is loaded by the elector and the balancer.
@@ -193,6 +193,7 @@ let targets: [[Target]] = [
     [
       module("Intents", ["Primitives"]),
       module("Templates"),
+      module("DebianPostgreSQL", ["Kernel", "Primitives"], optimized: .never),
       module("FirewallRules", ["Kernel", "Primitives"], optimized: .forSize),
       module(
         "Settings",
@@ -248,7 +249,9 @@ let targets: [[Target]] = [
     "Features/Services",
     [
       module("Services", ["Primitives"]),
-      module("PostgreSQL", ["CPostgreSQL", "Control", "Cryptography", "Kernel", "Primitives", "Services"]),
+      module(
+        "PostgreSQL",
+        ["CPostgreSQL", "Control", "Cryptography", "DebianPostgreSQL", "Kernel", "Primitives", "Services"]),
       module(
         "ServicesFeature",
         [
@@ -262,7 +265,7 @@ let targets: [[Target]] = [
           "Settings",
         ]),
       tests("ServicesTests", ["Services", "Primitives"]),
-      tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
+      tests("PostgreSQLTests", ["DebianPostgreSQL", "PostgreSQL", "Services", "Primitives"]),
     ]),
   layer(
     "Features/Zone",
@@ -424,9 +427,9 @@ let targets: [[Target]] = [
         "ApplyFeature",
         [
           "APIModel", "AgentKit", "Apply", "Control", "Cryptography", "Intents", "Kernel", "Neighbours", "Primitives",
-          "Settings", "TLS",
+          "Settings", "TLS", "DebianPostgreSQL",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .never),
       tests("ApplyTests", ["Apply", "Primitives", "Simulator"]),
       tests(
         "ApplyFeatureTests", ["APIModel", "AgentKit", "Apply", "ApplyFeature", "Control", "Primitives", "Settings"]),
@@ -447,7 +450,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
           "WebAPI",
-          "Neighbours",
+          "Neighbours", "DebianPostgreSQL",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], optimized: .never),
       tests("MigrationTests", ["Migration", "Primitives", "Settings"]),

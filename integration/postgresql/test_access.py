@@ -22,11 +22,21 @@ class Joined(Operated):
         self.shell(first, f"printf 'host all postgres {NETWORK} reject\\nhost all app {NETWORK} md5\\n' >> {ETC}/pg_hba.conf")
         self.sql(first, "alter role postgres password 'lab'; create role other login password 'lab'; create table kept ();"
                         "set password_encryption = md5; create role app login password 'lab'")
+        self.refuses_minimal_wal(first, f"afloat init --postgresql --vip {VIP}")
         self.shell(first, f"afloat init --postgresql --vip {VIP}")
         self.shell(first, f"grep -q profile: {FILE} || sed -i 's/^  members:/  profile: vm\\n&/' {FILE};"
                           "afloat apply --watch 0; systemctl restart afloat")
+        self.refuses_minimal_wal(self.machines[1], self.shell(first, "afloat invite --member"))
         for other in self.others(first):
             self.shell(other, self.shell(first, "afloat invite --member").strip() + " --wait 1m")
+
+    @staticmethod
+    def refuses_minimal_wal(machine, command):
+        setting = machine.path(f"{ETC}/conf.d/own.conf")
+        setting.write_text("wal_level = minimal\n")
+        done = machine.run("sh", "-c", command, check=False)
+        assert done.returncode != 0 and "wal_level is minimal" in done.stderr and not machine.path(FILE).exists()
+        setting.unlink()
 
     def calm(self):
         holder = self.holder()

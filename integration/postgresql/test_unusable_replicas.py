@@ -2,7 +2,8 @@
 
 import pytest
 
-from support.postgresql.database_operator import DATA, Operated, shared_cluster
+from lab import invariant
+from support.postgresql.database_operator import DATA, ETC, Operated, shared_cluster
 
 CLOSE = "add table inet own; add chain inet own in { type filter hook input priority 0; }; add rule inet own in tcp dport 5432 drop"
 
@@ -57,6 +58,48 @@ def test_a_replica_with_a_damaged_segment_streams_again(system):
     system.shell(replica, f"dd if=/dev/zero of={DATA}/pg_wal/{name} bs=8k count=1 conv=notrunc")
     system.sql(replica, "select pg_wal_replay_resume()")
     system.wait_for_rows(before + 300)
+    assert system.wait_until_ok() is leader
+
+
+COPY = "/var/lib/postgresql/copy"
+AS_POSTGRES = "runuser -u postgres --"
+CONTROL_COPY = f"{AS_POSTGRES} /usr/lib/postgresql/15/bin/pg_ctl --pgdata={COPY} --log={COPY}.log --silent"
+# It reads the member's own configuration, and so overwrites Debian's file with the member's process ID.
+COPY_OPTIONS = f"-c config_file={ETC}/postgresql.conf -c data_directory={COPY} -c port=5440 -c cluster_name=copy"
+
+
+def reconnect_slowly(system, replica):
+    """The replica's slot stays free for a while, and its permit is open meanwhile."""
+    receiver = system.sql(replica, "select pid from pg_stat_wal_receiver")
+    system.shell(replica, f"server=$(head -1 {DATA}/postmaster.pid); kill -STOP $server; kill {receiver}; sleep 3; kill -CONT $server")
+
+
+def test_a_copy_of_a_replica_gets_no_stream_and_one_with_the_password_is_named(system):
+    leader = system.wait_until_ok()
+    replica = system.others(leader)[0]
+    source = system.sql(replica, "show primary_conninfo")
+    system.shell(replica, f"cp -a {DATA} {COPY} || test -e {COPY}/global/pg_control; rm {COPY}/postmaster.pid")
+    system.shell(replica, f"{CONTROL_COPY} --options='{COPY_OPTIONS}' start")
+    reconnect_slowly(system, replica)
+    system.wait(lambda: system.sql(replica, "select status from pg_stat_wal_receiver") == "streaming", "the replica's own stream")
+    log = replica.path(f"{COPY}.log").read_text()
+    assert "could not connect to the primary server" in log
+    # Copies from earlier releases name these files.
+    earlier = [replica.run("runuser", "-u", "postgres", "--", "psql", "-w", "-c", "IDENTIFY_SYSTEM",
+                           f"{source} replication=true dbname=replication passfile={file}", check=False)
+               for file in (f"{ETC}/afloat.pass", "/run/afloat-postgresql/15-main/stream.pass")]
+    with invariant():
+        assert "started streaming" not in log
+        assert [done.returncode != 0 and "password" in done.stderr for done in earlier] == [True, True]
+
+    system.wait_until_ok()
+    password = replica.path(f"{ETC}/afloat.pass").read_text().strip().rpartition(":")[2]
+    system.shell(replica, f"PGPASSWORD='{password}'; export PGPASSWORD; {CONTROL_COPY} --options='{COPY_OPTIONS}' restart")
+    reconnect_slowly(system, replica)
+    system.wait_for_status(leader, f"^DEGRADED.*another server than that of {replica.name} streams with its name")
+    system.wait(lambda: "afloat_" + replica.name not in system.sql(leader, "show synchronous_standby_names"), "it not to count")
+    system.shell(replica, f"{CONTROL_COPY} --mode=immediate stop; rm -r {COPY}")
+    system.shell(replica, f"head -1 {DATA}/postmaster.pid > /run/postgresql/15-main.pid")
     assert system.wait_until_ok() is leader
 
 

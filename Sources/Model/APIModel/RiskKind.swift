@@ -73,11 +73,11 @@ package enum RiskKind: CaseIterable, Sendable {
         needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .serviceBroken:
       Row(
-        "A running service's new cluster, port, unit or `hba` line would not work, or its new name would leave it without a leader.",
+        "Afloat cannot run a service's PostgreSQL, or a running service's new cluster, port, unit, `hba` line or name would not work.",
         needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .serviceUnready:
       Row(
-        "The same holds for a new or paused service, PostgreSQL refuses new `settings`, or a VIP loses its service.",
+        "Such a change affects a new or paused service, PostgreSQL refuses new `settings`, or a VIP loses its service.",
         warns: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .endpointBroken:
       Row(

@@ -52,7 +52,7 @@ import Testing
     "Neighbours": ["Kernel", "Primitives", "Wire"],
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
-    "PostgreSQL": ["CPostgreSQL", "Control", "Cryptography", "Kernel", "Primitives", "Services"],
+    "PostgreSQL": ["CPostgreSQL", "Control", "Cryptography", "DebianPostgreSQL", "Kernel", "Primitives", "Services"],
     "Certificates": ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"],
     "ACMEClient": [
       "APIModel", "ACME", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control", "DNSClient", "WebAPI",
@@ -84,20 +84,21 @@ import Testing
     "SteeringFeature": agentKit.union(["Fitness", "Intents"]),
     "DirectFeature": agentKit.union(["Direct", "Fitness", "Gate", "Wire"]),
     "PathsFeature": agentKit.union(["Fitness", "Paths", "Wire"]),
-    "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours", "TLS"]),
+    "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours", "TLS", "DebianPostgreSQL"]),
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "RuntimeAPI": [],
     "HAProxyFeature": agentKit.union(["RuntimeAPI"]),
     "BGPFeature": agentKit.union(["BGP"]),
     "AdoptionFeature": agentKit.union(["Fitness", "Wire"]),
     "FirewallRules": ["Kernel", "Primitives"],
+    "DebianPostgreSQL": ["Kernel", "Primitives"],
     "Doctor": [
       "BGP", "APIModel", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control",
     ],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
       "WebAPI",
-      "Neighbours",
+      "Neighbours", "DebianPostgreSQL",
     ],
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",

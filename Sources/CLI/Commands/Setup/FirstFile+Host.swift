@@ -1,6 +1,7 @@
 // Fills the first configuration with the facts of this machine: its name, network, hypervisor and database.
 
 internal import Control
+internal import DebianPostgreSQL
 internal import Doctor
 internal import Kernel
 internal import Primitives
@@ -92,52 +93,42 @@ extension FirstFile {
 
   /// The only cluster of Debian's PostgreSQL here.
   private static func database(for network: AddressPrefix) throws -> Purpose {
-    let lines: [Substring] = (asPostgres("/usr/bin/pg_lsclusters", "--no-header") ?? "").split(separator: "\n")
-    var rows: [[Substring]] = lines.map { $0.split(separator: " ") }
-    rows.removeAll { $0.count < 6 || UInt16($0[2]) == nil }
-    guard rows.count == 1, let port = UInt16(rows[0][2]) else {
+    let all: [InstalledCluster] = InstalledCluster.all
+    guard all.count == 1, let cluster: InstalledCluster = all.first else {
       throw ChangeStatus.refused.failure(
-        "--postgresql needs exactly one database cluster, but pg_lsclusters lists \(rows.count) "
+        "--postgresql needs exactly one database cluster, but pg_lsclusters lists \(all.count) "
           + "(if there is none, run apt install postgresql)"
       )
     }
-    let (version, name) = (String(rows[0][0]), String(rows[0][1]))
-    try requireManageable(version, name)
-    let rules: FirstAccessRules = FirstAccessRules(file: try accessFile(version, name), network: network)
-    return .postgresql(cluster: "\(version)/\(name)", port: port, rules: rules)
+    try requireManageable(cluster)
+    let rules: FirstAccessRules = FirstAccessRules(file: try accessFile(of: cluster), network: network)
+    return .postgresql(cluster: cluster.title, port: cluster.port, rules: rules)
   }
 
-  private static func requireManageable(_ version: String, _ name: String) throws {
+  private static func requireManageable(_ cluster: InstalledCluster) throws {
+    if let obstacle: String = cluster.obstacle() { throw ChangeStatus.refused.failure(obstacle) }
     guard Processes.find(["patroni"]).isEmpty else {
       throw ChangeStatus.refused.failure(
         "Patroni runs here, and would fight Afloat for PostgreSQL (pause it, and stop it on every node; "
           + "see /usr/share/doc/afloat/docs/guides/patroni.md)")
     }
-    let directory: String = "/etc/postgresql/\(version)/\(name)"
+    let directory: String = cluster.configuration
     let test: String = #"test -w "$0" && { test -w "$0/conf.d" || ! test -e "$0/conf.d"; }"#
-    guard !Privileges.isRoot || asPostgres("/bin/sh", "-c", test, directory) != nil else {
+    guard !Privileges.isRoot || InstalledCluster.asPostgres("/bin/sh", "-c", test, directory) != nil else {
       throw ChangeStatus.refused.failure(
         "the user postgres cannot write Afloat's settings to \(directory) (run chown -R postgres: \(directory))")
     }
   }
 
-  private static func accessFile(_ version: String, _ name: String) throws -> [String] {
-    let named: Substring = (asPostgres("/usr/bin/pg_conftool", "--short", version, name, "show", "hba_file") ?? "")
-      .prefix { !$0.isNewline }
-    let path: String = named.hasPrefix("/") ? String(named) : "/etc/postgresql/\(version)/\(name)/pg_hba.conf"
-    guard let text: String = asPostgres("/bin/cat", path) else {
+  private static func accessFile(of cluster: InstalledCluster) throws -> [String] {
+    let shown: String? = InstalledCluster.asPostgres(
+      "/usr/bin/pg_conftool", "--short", cluster.version, cluster.name, "show", "hba_file")
+    let named: Substring = (shown ?? "").prefix { !$0.isNewline }
+    let path: String = named.hasPrefix("/") ? String(named) : "\(cluster.configuration)/pg_hba.conf"
+    guard let text: String = InstalledCluster.asPostgres("/bin/cat", path) else {
       throw ChangeStatus.failed.failure(
         Privileges.isRoot ? "the user postgres cannot read \(path)" : "cannot read \(path) (run as root)")
     }
     return text.utf8.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
-  }
-
-  /// Root does not follow the links that this user may have made. Nil if the program fails.
-  private static func asPostgres(_ command: String...) -> String? {
-    let words: [String] =
-      (Privileges.isRoot ? ["/usr/sbin/runuser", "-u", "postgres", "--"] : []) + ["/usr/bin/env", "-C", "/"] + command
-    let result: Program.Result? = try? Program.run(
-      words[0], arguments: Array(words.dropFirst()), limit: 1 << 24, timeout: .seconds(20))
-    return result?.ending == .exited(0) ? String(decoding: result?.output ?? [], as: UTF8.self) : nil
   }
 }

@@ -19,7 +19,7 @@ enum GuestFrame: Codable, Sendable {
   /// By interface.
   case hello(name: NodeName, networks: [String: [AddressPrefix]])
   /// `files` are needed, but no bundle carries them. `endpoints` will get the machine's heartbeats.
-  case offer(binds: [Endpoint], files: [String], endpoints: [Endpoint]?)
+  case offer(binds: [Endpoint], files: [String], endpoints: [Endpoint]?, databases: [NeededDatabase]?)
   case listening
   case probed(hasConnected: Bool)
   case ready

@@ -1,6 +1,7 @@
 // The hooks, as a process of PostgreSQL's user: one for each line of its input. docs/reference/postgresql.md says what each does.
 
 internal import Control
+internal import DebianPostgreSQL
 internal import FoundationEssentials
 internal import Glibc
 internal import Kernel
@@ -54,7 +55,7 @@ package enum PostgreSQLHooks {
       if exchange(&session.secret, with: cluster.terms.secret) != cluster.terms.secret {
         session.upkeepAt = Clock.monotonic
       }
-      if cluster.runsAsFollower { session.permit.revokeIfExpired(StreamPermit.File(cluster)) }
+      if cluster.runsAsFollower { session.permit.revokeIfExpired(PermitFile(cluster)) }
       cluster.roles.noteLiftedList()
       // Clients wait for a candidate's check. A paused or closed standby needs its housekeeping to have a position.
       if isNewTerm, !cluster.terms.isPaused, cluster.runsAsFollower, !cluster.roles.isClosedStandby {
@@ -77,11 +78,15 @@ package enum PostgreSQLHooks {
     }
   }
 
-  /// Writes nothing. The output is the port, and the reason is the error in `postgresql.settings`.
+  /// Writes nothing. The output is the port, and a second line if Afloat cannot run this PostgreSQL. The reason is the error in
+  /// `postgresql.settings`.
   private static func review(_ cluster: DebianCluster) -> HookAnswer {
     let (files, wanted) = (cluster.settingsFiles, cluster.terms.settings ?? [])
     let error: String? = files.missingLibrary(in: wanted) ?? files.error(in: wanted, within: .seconds(5))
-    return HookAnswer(status: 0, output: cluster.port, reason: error ?? "")
+    let installed = InstalledCluster(
+      version: "\(cluster.terms.version)", name: cluster.terms.cluster, port: UInt16(cluster.port) ?? 0)
+    let obstacle: String? = installed.obstacle(logLevel: wanted.last { $0.name == "wal_level" }?.value)
+    return HookAnswer(status: 0, output: cluster.port + (obstacle.map { "\n\($0)" } ?? ""), reason: error ?? "")
   }
 
   private static func loadState(_ cluster: DebianCluster) {

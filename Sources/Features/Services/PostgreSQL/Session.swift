@@ -99,6 +99,7 @@ final class Session {
   private var stateFile: StateFile?
   /// The end of the WAL after a promotion, until the next hook that changes something.
   var promotedEnd: UInt64?
+  var foreignStreams: ForeignStreams = ForeignStreams()
   let permit = StreamPermit()
   let probes = PeerProbes()
   let archiver = Archiver()

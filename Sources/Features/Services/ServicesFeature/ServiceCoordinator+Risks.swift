@@ -65,15 +65,13 @@ extension ServiceCoordinator {
     guard let elector: ElectorConfiguration = reload.plan.elector, elector.isVoter else { return risks }
     for service in reload.configuration.services where !reload.before.services.contains(service) {
       let old: ServiceConfiguration? = reload.before.services.first { $0.name == service.name }
+      let failing: RiskKind = old != nil && intents.pauses[service.name] == nil ? .serviceBroken : .serviceUnready
       let found: [Risk] = await withCheckedContinuation { done in
         DispatchQueue.global().async {
-          done.resume(returning: service.kind.traits.risks(of: service, since: old, elector))
+          done.resume(returning: service.kind.traits.risks(of: service, since: old, failing: failing, elector))
         }
       }
-      let isRunning: Bool = old != nil && intents.pauses[service.name] == nil
-      risks += found.map {
-        Risk(isRunning ? $0.kind : .serviceUnready, "service \(service.name): \($0.cause)", remedy: "correct the file")
-      }
+      risks += found.map { Risk($0.kind, "service \(service.name): \($0.cause)", remedy: $0.remedy) }
     }
     return risks
   }

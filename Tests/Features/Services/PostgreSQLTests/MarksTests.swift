@@ -1,5 +1,6 @@
 // Which term wrote what, as PostgreSQL's data keeps it, through promotions that die half way.
 
+import DebianPostgreSQL
 import Primitives
 import Services
 import Testing
@@ -82,5 +83,5 @@ import Testing
 
 @Test(arguments: [(140_018, false), (150_012, false), (150_013, true), (170_004, false), (180_000, true)])
 func `A server leads only from the version on that waits for its copies`(version: Int, mayLead: Bool) {
-  #expect((CheckHook.fault(version: version, logLevel: "logical") == nil) == mayLead)
+  #expect((InstalledCluster.obstacle(version: version, logLevel: "logical") == nil) == mayLead)
 }

@@ -141,8 +141,11 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
       Files.exists($0) && directory.name(of: $0).flatMap(directory.path) == nil
     }
     let endpoints = member.addresses.map { Endpoint(address: $0, port: plan.cluster.group.port) }
+    let databases = one.role == .voter ? NeededDatabase.all(in: configuration, text: draft.main.bytes) : []
     try line.send(
-      .offer(binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame, endpoints: endpoints))
+      .offer(
+        binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame, endpoints: endpoints,
+        databases: databases))
     try await awaitReady(line, probing: endpoints)
     try refuseIfRevoked(one, agent)
     try await endDrain(ofNewMember: name)

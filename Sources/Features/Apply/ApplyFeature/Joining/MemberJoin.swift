@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Apply
 internal import Control
+internal import DebianPostgreSQL
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -44,7 +45,7 @@ struct MemberJoin {
     var bytes: [UInt8] = []
     for _ in 0..<BundleStore.Piece.maximumCount + 2 {
       switch try next(line) {
-      case .offer(let binds, let files, let endpoints):
+      case .offer(let binds, let files, let endpoints, let databases):
         if let missing = files.first(where: { $0.hasPrefix("/") && !Files.exists($0) }) {
           throw StartFailure(
             "cannot join: the cluster's configuration needs \(missing), which is missing on this machine (copy it here first)"
@@ -52,6 +53,11 @@ struct MemberJoin {
         }
         for bind in binds where bind.address.isUnspecified {
           do { try ListeningSocket.checkIsFree(bind) } catch { throw StartFailure("cannot join: \(error.explained)") }
+        }
+        for database in databases ?? [] {
+          if let obstacle = database.obstacle(among: InstalledCluster.all) {
+            throw StartFailure("cannot join: \(obstacle)")
+          }
         }
         if let endpoints, !endpoints.isEmpty { try testReach(of: endpoints, line) }
         try line.send(.ready)

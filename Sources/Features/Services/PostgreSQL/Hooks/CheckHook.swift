@@ -1,5 +1,6 @@
 // `check`: what the copy here is and holds. It writes a little on a leader, since only that finds a disk that hangs.
 
+internal import DebianPostgreSQL
 internal import Kernel
 internal import Primitives
 internal import Services
@@ -20,6 +21,8 @@ struct CheckHook {
       // A replaced pg_hba.conf may keep Afloat itself out, so the files come first.
       if !cluster.terms.isPaused, cluster.postmaster != nil, cluster.isManaged {
         do throws(HookEnd) { try cluster.settingsFiles.prepare() } catch { problems.append(error.reason) }
+      } else if cluster.terms.isPaused {
+        try? PermitFile.writeLasting(for: cluster, secret: nil)
       }
     }
     if !cluster.terms.isPaused { cluster.process.hastenShutdownOfReplica() }
@@ -153,20 +156,10 @@ struct CheckHook {
       (report.isFit, report.reason) = (false, "PostgreSQL still runs on its old port \(running)")
     }
     if !state.isLeader { try cluster.process.judgeUnreplayedWAL(&report, connection) }
-    if let fault = Self.fault(version: Int(facts[0]) ?? 0, logLevel: facts[1]) {
+    if let fault = InstalledCluster.obstacle(version: Int(facts[0]) ?? 0, logLevel: facts[1]) {
       (report.isFit, report.reason) = (false, fault)
     }
     return report
-  }
-
-  /// Why such a server must not lead. Older ones acknowledge writes alone for a moment after their start.
-  static func fault(version: Int, logLevel: String) -> String? {
-    let (major, minor) = version.quotientAndRemainder(dividingBy: 10_000)
-    if major < 15 || minor < [15: 13, 16: 9, 17: 5][major, default: 0] {
-      return "PostgreSQL \(major).\(minor) is too old: install 15.13, 16.9, 17.5 or later"
-    }
-    return logLevel == "minimal"
-      ? "wal_level is minimal, which does not support replication: set `wal_level = replica`" : nil
   }
 
   private func lead(_ connection: Connection, _ state: ServerState) throws(HookEnd) -> CopyReport {
@@ -207,16 +200,23 @@ struct CheckHook {
     return Set(cluster.session.unreachableSince.filter { now >= $0.value + Self.unreachableTime }.keys)
   }
 
-  /// Reads no catalog, so that no lock holds it up.
+  /// The streams to the members' own servers. Reads no catalog, so that no lock holds it up.
   func streams(_ connection: Connection) throws(HookEnd) -> [ReplicaNames.Stream] {
-    try connection.ask(
+    let withoutReceiver: [NodeName: Instant] = cluster.session.probes.withoutReceiver
+    let rows = try connection.ask(
       """
-      select application_name, slot_name, pg_wal_lsn_diff(flush_lsn, '0/0')
+      select application_name, slot_name, pg_wal_lsn_diff(flush_lsn, '0/0'), pid
       from pg_stat_get_wal_senders() sender join pg_stat_get_activity(null) using (pid)
         join pg_get_replication_slots() on active_pid = pid
       where sender.state = 'streaming' and flush_lsn is not null
-      """
-    ).compactMap { cluster.names.stream(named: $0[0] ?? "", slot: $0[1] ?? "", flushed: UInt64($0[2] ?? "") ?? 0) }
+      """)
+    let bySender: [Int32: ReplicaNames.Stream] = rows.reduce(into: [:]) { all, row in
+      all[Int32(row[3] ?? "") ?? 0] = cluster.names.stream(
+        named: row[0] ?? "", slot: row[1] ?? "", flushed: UInt64(row[2] ?? "") ?? 0)
+    }
+    cluster.session.foreignStreams.update(
+      streaming: bySender.mapValues(\.node), withoutReceiver: withoutReceiver, now: Clock.monotonic)
+    return bySender.filter { !cluster.session.foreignStreams.contains($0.key) }.map(\.value)
   }
 
   private static func flushedPositions(of streams: [ReplicaNames.Stream]) -> [NodeName: UInt64] {

@@ -141,6 +141,10 @@ extension CheckHook {
       let member = cluster.terms.members.first { IPAddress($0.value) == row[0].flatMap { IPAddress($0) } }
       if let member { details.copyProgress[member.key.text] = row[1].flatMap { Int($0) } }
     }
+    details.problems += cluster.session.foreignStreams.nodes.map {
+      "another server than that of \($0) streams with its name and slot, so a failover to \($0) could lose writes "
+        + "(stop that server, which may be a restored backup: pg_stat_replication has its address)"
+    }
     let missing = cluster.slots.lostSlots.filter { name in !details.slots.contains { $0.name == name } }
     details.notes += missing.map { ReplicationSlots.loss(of: $0) }
     for slot in details.slots where slot.isLogical && slot.restartPosition == nil {
@@ -189,11 +193,7 @@ extension CheckHook {
     details.problems += try cluster.process.missingLocales(connection).map {
       "a database needs the locale \($0), which this machine lacks"
     }
-    if let name = unreadableEntry {
-      details.notes.append(
-        "the user postgres cannot read \(cluster.data)/\(name) as a file, so a rewind or copy from this server may fail"
-      )
-    }
+    details.notes += [obstacleToRewinds].compactMap(\.self)
     if cluster.settings["archive_library"] ?? "" != "", cluster.settings.isOn("archive_mode") {
       details.notes.append(
         "with archive_library, a change of leader can leave a gap in the WAL archive: set archive_mode = always")
@@ -223,12 +223,30 @@ extension CheckHook {
     return cluster.settings.isOn(name) ? cluster.settings.entry(name)?.file : nil
   }
 
-  /// Root often leaves a backup of a file there.
-  private var unreadableEntry: String? {
-    Files.entries(of: cluster.data).sorted().first { name in
-      let type: mode_t = (Files.status(of: "\(cluster.data)/\(name)")?.st_mode ?? 0) & S_IFMT
-      return [S_IFSOCK, S_IFIFO].contains(type) || access("\(cluster.data)/\(name)", R_OK) != 0 && errno == EACCES
+  /// `pg_rewind` reads every entry of its source as a file. Root often leaves a backup of a file there.
+  private var obstacleToRewinds: String? {
+    let sockets: [String] = (cluster.settings["unix_socket_directories"] ?? "").split { $0 == "," || $0 == "\"" }
+      .map { String($0.drop { $0 == " " }) }.compactMap {
+        try? Files.resolved($0.hasPrefix("/") ? $0 : "\(cluster.data)/\($0)")
+      }
+    for directory in [cluster.data]
+      + sockets.filter({ $0.hasPrefix(cluster.data + "/") && !$0.contains("/pg_stat_tmp") })
+    {
+      for path in Files.entries(of: directory).sorted().map({ "\(directory)/\($0)" }) {
+        switch (Files.status(of: path)?.st_mode ?? 0) & S_IFMT {
+        case S_IFSOCK:
+          return "no former leader can be rewound from this server, and needs a full copy instead, "
+            + "because the data directory has the socket \(path) (move it elsewhere)"
+        case S_IFIFO:
+          return
+            "no former leader can be rewound from this server until you remove the FIFO \(path) from the data directory"
+        case _ where access(path, R_OK) != 0 && errno == EACCES:
+          return "the user postgres cannot read \(path), so a rewind or copy from this server may fail"
+        default: continue
+        }
+      }
     }
+    return nil
   }
 
   private static let stallTime = TimeSpan.seconds(5)

@@ -23,12 +23,16 @@ extension DataCopy {
       marks = try SavedMarks(peer.connect())
       // This copy must acknowledge nothing more: its replacement would lack those writes.
       if cluster.postmaster != nil { try cluster.roles.demote() }
+      // The lasting password file admits no physical replication.
+      let passwords: String = "\(cluster.runDirectory)/copy.pass"
+      try cluster.write(passwords, PermitFile.login(secret: cluster.terms.secret))
+      defer { unlink(passwords) }
       do throws(HookEnd) {
         try cluster.runTool(
           "pg_basebackup",
           [
             "--wal-method=stream", "--checkpoint=fast", "--no-password",
-            "--dbname=\(cluster.access(to: peer, as: "afloat-copy"))",
+            "--dbname=\(cluster.access(to: peer, as: "afloat-copy", passwords: passwords))",
           ]
             + places.arguments + slotOption(at: peer))
       } catch {

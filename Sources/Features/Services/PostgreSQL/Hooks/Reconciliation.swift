@@ -202,9 +202,10 @@ extension CheckHook {
     if !report.isStreaming {
       followWhilePaused(leader, facts, &report)
     } else if replay.sender == leader.address, cluster.settingsFiles.ownsSource,
-      cluster.settings["primary_conninfo"]?.contains(StreamPermit.File(cluster).path) == false
+      cluster.settings["primary_conninfo"]?.contains(PermitFile.relativePath) == false, let facts
     {
-      // An older release has given the receiver another password file.
+      // An older release has given the receiver another password file. The receiver connects again at this change.
+      try? cluster.permitStream(from: leader, comparedAt: facts.state.start)
       _ = try? cluster.settingsFiles.setSource(leader)
     }
   }

@@ -52,6 +52,8 @@ final class PeerProbes: Sendable {
     var isPortClosed = false
     /// Nil unless the peer leads.
     var leader: LeaderFacts?
+    /// The peer is a standby without a WAL receiver.
+    var lacksReceiver: Bool = false
   }
   private struct State {
     var runsSince: Instant?
@@ -96,6 +98,7 @@ final class PeerProbes: Sendable {
       let remote = try peer.connect()
       let state = try ServerState(remote)
       if state.isLeader { result.leader = try LeaderFacts(state, remote, peer, replica) }
+      if !state.isLeader { result.lacksReceiver = try !remote.holds("exists(select from pg_stat_wal_receiver)") }
       try peer.testReplication()
     } catch {
       result.error = error.reason
@@ -110,6 +113,11 @@ final class PeerProbes: Sendable {
   /// The last result, if its probe began at `since` or later.
   func result(of node: NodeName, since: Instant) -> Result? {
     states.withLock { $0[node]?.result }.flatMap { $0.beganAt >= since ? $0 : nil }
+  }
+
+  /// The start of each last probe that has found no WAL receiver.
+  var withoutReceiver: [NodeName: Instant] {
+    states.withLock { $0.compactMapValues { $0.result?.lacksReceiver == true ? $0.result?.beganAt : nil } }
   }
 
   func isPortClosed(at node: NodeName) -> Bool {

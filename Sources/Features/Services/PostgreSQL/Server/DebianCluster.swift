@@ -30,7 +30,11 @@ struct DebianCluster {
     let named = settings["data_directory"] ?? "/var/lib/postgresql/\(terms.version)/\(terms.cluster)"
     configuredData = (try? Files.resolved(named)) ?? named
     let pidFile = settings["external_pid_file"] ?? "/run/postgresql/\(terms.version)-\(terms.cluster).pid"
-    data = Self.runningDirectory(pidFile: pidFile, configuration: configuration) ?? configuredData
+    // A copy that somebody starts with the same configuration overwrites that file.
+    let own: String? = Self.runningDirectory(pidFile: "\(configuredData)/postmaster.pid", configuration: configuration)
+    data =
+      own == configuredData
+      ? configuredData : Self.runningDirectory(pidFile: pidFile, configuration: configuration) ?? configuredData
     settings.read("\(data)/postgresql.auto.conf")
     self.settings = settings
     port = settings["port"] ?? "5432"
@@ -41,7 +45,7 @@ struct DebianCluster {
   var reread: DebianCluster { get throws(HookEnd) { try DebianCluster(terms, session) } }
 
   private static func runningDirectory(pidFile: String, configuration: String) -> String? {
-    guard let text = try? Files.read(pidFile, limit: 64),
+    guard let text = try? Files.read(pidFile, limit: 8_192),
       let pid = Int32(String(decoding: text.prefix { $0 > 32 }, as: UTF8.self)),
       let words = try? Files.read("/proc/\(pid)/cmdline").split(separator: 0),
       words.contains(where: { $0.elementsEqual("config_file=\(configuration)/postgresql.conf".utf8) })

@@ -41,8 +41,7 @@ struct SettingsFiles {
       try cluster.slots.noteFormerSlot()
     }
     try cluster.write("\(cluster.configuration)/start.conf", "manual\n", mode: 0o644)
-    try cluster.write(
-      cluster.passwordFile, "*:*:*:\(DebianCluster.role):\(cluster.terms.secret)\n")
+    try PermitFile.writeLasting(for: cluster, secret: cluster.terms.secret)
     let changes = try [
       includeDirectory(), cluster.starts.settleStandby(), writeConfiguredSettings(), writeOwnSettings(),
       cluster.roles.restoreAcknowledging(), enforce(), writeAccess(),
@@ -190,7 +189,7 @@ struct SettingsFiles {
     let isKnown: Bool =
       cluster.session.knowsNames[peer.name] ?? cluster.settings["primary_conninfo"]?.contains(generated) ?? false
     let access: String = cluster.access(
-      to: peer, as: isKnown ? generated : node.text, passwords: StreamPermit.File(cluster).path)
+      to: peer, as: isKnown ? generated : node.text, passwords: PermitFile.relativePath)
     return (
       access + " dbname=postgres options=-cwal_sender_timeout=5s",
       isKnown ? cluster.names.slot(of: node) : ReplicaNames.plainSlot(node)

@@ -7,9 +7,11 @@ struct ChangeCheck {
   /// With these the database would stop, or would not start again.
   private(set) var errors: [String] = []
   private(set) var warnings: [String] = []
+  /// With this the service would close the port of a database that can never lead.
+  private(set) var obstacle: String?
 
   /// Faults that `old` has too do not count.
-  /// - Parameter review: the answer of the hook `review`. Its output is the port, and its reason the error in the settings.
+  /// - Parameter review: the answer of the hook `review`. Its output is the port and any obstacle, and its reason the error in the settings.
   init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, review: HookAnswer) {
     func rules(_ one: ServiceConfiguration?) -> [String] {
       (one?.postgresql.hba ?? []) + (one?.postgresql.hbaLast ?? [])
@@ -24,10 +26,13 @@ struct ChangeCheck {
       if service.cluster != old?.cluster { errors.append(review.reason) }
       return
     }
+    let lines: [String] = review.output.split(separator: "\n").map(String.init)
+    let port: String = lines.first ?? ""
+    if service.cluster != old?.cluster { obstacle = lines.dropFirst().first }
     if (service.cluster, service.ports) != (old?.cluster, old?.ports), !service.ports.isEmpty,
-      !service.ports.map(String.init).contains(review.output)
+      !service.ports.map(String.init).contains(port)
     {
-      errors.append("cluster \(service.cluster) has the port \(review.output), which is not among `ports`")
+      errors.append("cluster \(service.cluster) has the port \(port), which is not among `ports`")
     }
     if service.postgresql.settings != old?.postgresql.settings ?? [], !review.reason.isEmpty {
       warnings.append("PostgreSQL refuses the new `settings`, so the earlier ones stay in effect: \(review.reason)")

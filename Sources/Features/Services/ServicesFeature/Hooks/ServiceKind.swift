@@ -17,11 +17,19 @@ protocol ServiceKind: Sendable {
   /// Positions are bytes, so their difference is a lag.
   var countsBytes: Bool { get }
   /// The changes that would not work on this node. May block for seconds.
-  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+  /// - Parameter failing: the kind for a change after which the service would not run.
+  func risks(
+    of service: ServiceConfiguration, since old: ServiceConfiguration?, failing: RiskKind,
+    _ cluster: ElectorConfiguration
+  )
     -> [Risk]
 
   func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
     -> any ServiceHooks
+}
+
+extension ServiceKind {
+  fileprivate static var remedy: String { "correct the file" }
 }
 
 extension ServiceConfiguration.Kind {
@@ -65,14 +73,17 @@ private struct UnitKind: ServiceKind {
     -> any ServiceHooks
   { try UnitHooks(service, runFolder: context.runDirectory) }
 
-  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+  func risks(
+    of service: ServiceConfiguration, since old: ServiceConfiguration?, failing: RiskKind,
+    _ cluster: ElectorConfiguration
+  )
     -> [Risk]
   {
     let added: [String] = service.units.filter { old?.units.contains($0) != true }
     guard !added.isEmpty, let runner: ServiceProgramRunner = try? ServiceProgramRunner() else { return [] }
     let states: [UnitState]? = try? Systemd(path: "/usr/bin/systemctl", runner: runner).look(
       at: added, within: .seconds(3))
-    return (states ?? []).compactMap(\.reasonNotToStart).map { Risk(.serviceBroken, $0) }
+    return (states ?? []).compactMap(\.reasonNotToStart).map { Risk(failing, $0, remedy: Self.remedy) }
   }
 }
 
@@ -88,7 +99,10 @@ private struct ProgramKind: ServiceKind {
   { try ProgramHooks(service, OperatorPrograms(service), .init(members, context)) }
 
   /// Every reload refuses a missing program.
-  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+  func risks(
+    of service: ServiceConfiguration, since old: ServiceConfiguration?, failing: RiskKind,
+    _ cluster: ElectorConfiguration
+  )
     -> [Risk]
   { [] }
 }
@@ -122,7 +136,10 @@ private struct PostgreSQLKind: ServiceKind {
   let canRestart = true
   let countsBytes = true
 
-  func risks(of service: ServiceConfiguration, since old: ServiceConfiguration?, _ cluster: ElectorConfiguration)
+  func risks(
+    of service: ServiceConfiguration, since old: ServiceConfiguration?, failing: RiskKind,
+    _ cluster: ElectorConfiguration
+  )
     -> [Risk]
   {
     let members: [String] = cluster.members.filter { $0.role == .voter }.map { "\($0.name)=\($0.address)" }
@@ -135,7 +152,9 @@ private struct PostgreSQLKind: ServiceKind {
     }
     let review: HookAnswer = PostgreSQLCommand.runApart("review", environment: environment + own)
     let check: ChangeCheck = ChangeCheck(service, since: old, review: review)
-    return check.errors.map { Risk(.serviceBroken, $0) } + check.warnings.map { Risk(.serviceUnready, $0) }
+    return check.errors.map { Risk(failing, $0, remedy: Self.remedy) }
+      + check.warnings.map { Risk(.serviceUnready, $0, remedy: Self.remedy) }
+      + [check.obstacle].compactMap(\.self).map { Risk(.serviceBroken, $0) }
   }
 
   func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
