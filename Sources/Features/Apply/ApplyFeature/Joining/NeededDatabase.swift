@@ -1,4 +1,4 @@
-// A PostgreSQL service that a joining voter will run. The machine checks its own database before the service closes that one's port.
+// A PostgreSQL service that a joining voter will run. The machine checks its database before the service closes the port.
 
 internal import Control
 internal import DebianPostgreSQL

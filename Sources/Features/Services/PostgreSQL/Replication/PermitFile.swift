@@ -29,6 +29,8 @@ struct PermitFile: Sendable {
   func open(as name: String, to address: String) throws(SystemError) {
     let scopes: [String] = [Self.slotScope, Self.receiverScope(at: address)]
     try write(name, scopes: scopes)
+    // Some restores leave this directory out. Only a hook may make it, because it would obstruct a swap of the data.
+    mkdir(Files.parent(of: link), 0o700)
     do { try point(to: name) } catch {
       // A full data disk has no room for another link, but the replica can still stream to a separate disk for WAL.
       guard [ENOSPC, EDQUOT].contains(error.code), let target = Files.linkTarget(of: link),
@@ -49,8 +51,6 @@ struct PermitFile: Sendable {
   func point(to name: String) throws(SystemError) {
     let (target, next): (String, String) = ("\(directory)/\(name)", "\(link).new")
     guard Files.linkTarget(of: link) != target, Files.exists(target) else { return }
-    // PostgreSQL starts without this directory, which some restores leave out.
-    mkdir(Files.parent(of: link), 0o700)
     unlink(next)
     guard symlink(target, next) == 0 else { throw SystemError("make the link \(next)", code: errno) }
     try Files.rename(next, to: link)

@@ -11,7 +11,8 @@ struct ChangeCheck {
   private(set) var obstacle: String?
 
   /// Faults that `old` has too do not count.
-  /// - Parameter review: the answer of the hook `review`. Its output is the port and any obstacle, and its reason the error in the settings.
+  /// - Parameter review: the answer of the hook `review`. Its output is the port and any obstacle, and its reason the error
+  ///   in the settings.
   init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, review: HookAnswer) {
     func rules(_ one: ServiceConfiguration?) -> [String] {
       (one?.postgresql.hba ?? []) + (one?.postgresql.hbaLast ?? [])
