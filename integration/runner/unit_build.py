@@ -8,7 +8,7 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -36,15 +36,17 @@ class Module:
         self._sources: list[str] = command["sources"]
         self._arguments: list[str] = command["otherArguments"]
 
-    def needed_copies(self) -> list[str]:
-        """The modules that it imports with `@testable`, unless the build allows that already."""
-        if "-enable-testing" in self._arguments:
-            return []
+    @property
+    def is_testable(self) -> bool:
+        return "-enable-testing" in self._arguments
+
+    def testable_imports(self) -> list[str]:
         texts = (Path(file).read_text(encoding="utf-8") for file in self._sources)
         return sorted({name for text in texts for name in re.findall(r"^@testable import (\w+)", text, re.MULTILINE)})
 
-    def compile(self, *options: str) -> None:
-        copies = [self._output / name for name in self.needed_copies()]
+    def compile(self, copied: Collection[str], *options: str) -> None:
+        """`copied` names the modules that have a second copy."""
+        copies = [self._output / name for name in self.testable_imports() if name in copied]
         flags = [word for place, flag in enumerate(self._arguments) if flag in KEPT_FLAGS for word in self._arguments[place:place + 2]]
         flags += [flag for flag in self._arguments if flag.startswith("-I/")]
         command = [*COMPILER, "-c", "-wmo", "-O" if self.name in OPTIMIZED else "-Onone", "-gline-tables-only",
@@ -61,7 +63,7 @@ class Module:
         stamp.write_text(state)
 
     def compile_testable(self) -> None:
-        self.compile("-enable-testing", "-emit-module", "-emit-module-path", str(self.object.with_name(f"{self.name}.swiftmodule")))
+        self.compile((), "-enable-testing", "-emit-module", "-emit-module-path", str(self.object.with_name(f"{self.name}.swiftmodule")))
 
 
 def link(modules: Sequence[Module], build: Path) -> None:
@@ -82,11 +84,12 @@ def main(build: Path, targets: Sequence[str]) -> int:
     commands = json.loads((build / "description.json").read_text())["swiftCommands"].values()
     modules = {command["moduleName"]: Module(command, build) for command in commands}
     tests = [modules[name] for name in targets]
-    copies = [modules[name] for name in sorted({name for test in tests for name in test.needed_copies()})]
+    copied = sorted({name for test in tests for name in test.testable_imports() if not modules[name].is_testable})
+    copies = [modules[name] for name in copied]
     try:
         with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
             list(pool.map(Module.compile_testable, copies))
-            list(pool.map(Module.compile, tests))
+            list(pool.map(lambda test: test.compile(copied), tests))
         link(copies + tests, build)
     except subprocess.CalledProcessError:
         return 1
