@@ -36,6 +36,17 @@ def test_a_deferred_check_undoes_the_change_on_all_members_and_a_failure_names_i
     assert done.returncode == 4 and "www.ha.example.com is down" in done.stderr, done.stderr
     assert "as a trial" in cluster.file("n1", "agent.log").read_text(), "the holder has tried it"
     assert cluster.have(cluster.text)
+    assert "other sites" not in done.stderr
     done = cluster.apply(cluster.text.replace("/healthz", "/files/missing"), "--watch", "20s")
     problems = [line for line in done.stderr.splitlines() if line.startswith("n2: ")]
     assert done.returncode == 4 and "server app/b1 is down" in problems[0] and "404" in problems[0], done.stderr
+
+
+def test_a_name_that_needs_the_other_sites_is_undone_with_the_way_to_add_it(members):
+    cluster = members(count=1)
+    replace(cluster.file("n1", "sites.key"), keygen().encode(), 0o600)
+    text = cluster.text + sections(cluster, "berlin").replace("requires:", "failover: manual, requires:")
+    done = cluster.apply(text, "--watch", "20s")
+    assert done.returncode == 4 and "--watch 0, and change the other sites" in done.stderr, done.stderr
+    succeeded(cluster.apply(text, "--watch", "0"))
+    assert cluster.have(text)

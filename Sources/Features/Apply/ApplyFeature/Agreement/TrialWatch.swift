@@ -246,14 +246,7 @@ struct TrialWatch: Sendable {
     var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map {
       $0.code == .steeringFailing ? $0.text : $0.message
     }
-    // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
-    problems += agent.certificates.filter { isChanged($0.file) }
-      .compactMap(\.fault)
-    problems += agent.lostCertificateNames.filter {
-      !isCatchingUp && isChanged($0.key) && lostNames[$0.key] != $0.value
-    }.map {
-      $0.value + " (if this is expected, skip the trial with --watch 0)"
-    }
+    problems += certificateProblems(agent)
     problems += [
       problem, errors.jump(to: ErrorRate.Count(figures)),
       staticErrors.jump(to: .init(figures, staticRoutes: staticRoutes)),
@@ -287,16 +280,12 @@ struct TrialWatch: Sendable {
       suspects = (agent.wrongCertificates + authorities.map(\.file)).filter(isChanged).compactMap(
         place.directory.name)
       suspects += untrusted
+      if let advice: String = deferred.advice(after: bad) { problems.append(advice) }
       return .failed((causes.lines(sources.view, node: sources.node) + problems).fittingFrame)
     }
     if case .quiet(let message) = arrivals { return .later(message) }
     if provesTunnel, let doubt = tunnelDoubt(sources.view.elector) { return .later(doubt) }
-    // Scanners may be a standby's only clients.
-    let hasShare = sources.shown.shares.values.joined().contains { $0.node == sources.node.text && $0.ready }
-    if !isCatchingUp, hasShare || sources.view.elector?.vips.contains(where: { $0.role == .holder }) == true {
-      let ofPools = poolErrors.compactMap { $0.rate.doubt(about: .init(figures, pool: $0.pool)) }
-      if let doubt = errors.doubt(about: .init(figures)) ?? ofPools.first { return .later(doubt) }
-    }
+    if let doubt: String = doubt(about: figures, sources) { return .later(doubt) }
     if bad.isEmpty, !isStaged,
       let open = sources.shown.reach.values.first(where: { $0.kind == "bgp" && $0.targets == nil })
     {
@@ -308,6 +297,24 @@ struct TrialWatch: Sendable {
     let undecided: Condition? = new.first { isSettling && $0.code.row.needsAllMembers }
     return (bad.first ?? moving ?? undecided ?? new.first { $0.code == .poolStarting }).map { .later($0.message) }
       ?? checks
+  }
+
+  /// The balancer keeps the earlier content of a broken certificate, which a restart would lose.
+  private func certificateProblems(_ agent: any RunningAgent) -> [String] {
+    let lost: [String] = agent.lostCertificateNames.filter {
+      !isCatchingUp && isChanged($0.key) && lostNames[$0.key] != $0.value
+    }.map { $0.value + " (if this is expected, skip the trial with --watch 0)" }
+    return agent.certificates.filter { isChanged($0.file) }.compactMap(\.fault) + lost
+  }
+
+  /// Errors that are still too few for a verdict. Those of a standby do not count, because scanners may be its only clients.
+  private func doubt(about figures: BalancerFigures?, _ sources: APISources) -> String? {
+    let hasShare = sources.shown.shares.values.joined().contains { $0.node == sources.node.text && $0.ready }
+    guard !isCatchingUp, hasShare || sources.view.elector?.vips.contains(where: { $0.role == .holder }) == true else {
+      return nil
+    }
+    let ofPools = poolErrors.compactMap { $0.rate.doubt(about: .init(figures, pool: $0.pool)) }
+    return errors.doubt(about: .init(figures)) ?? ofPools.first
   }
 }
 
