@@ -447,7 +447,7 @@ let targets: [[Target]] = [
         "Doctor",
         [
           "APIModel", "BGP", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography",
-          "Control",
+          "Control", "Alerts", "DebianPostgreSQL",
         ],
         optimized: .never),
       module(

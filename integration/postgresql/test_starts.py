@@ -1,5 +1,7 @@
 """Only Afloat makes a primary. It lets its leader go in a pause, and when the service or the package is removed."""
 
+import json
+
 import pytest
 
 from lab import invariant, wait_until
@@ -36,9 +38,16 @@ def test_the_hooks_are_unprivileged_and_keep_one_state_file(system):
 
 def test_settings_that_the_hooks_could_not_write_show_before_a_failover(system):
     replica = system.others(system.wait_until_ok())[0]
+
+    def remedies():
+        done = replica.run("afloat", "doctor", "--for=1s", "--json", check=False)
+        return [finding.get("remedy") for finding in json.loads(done.stdout)["findings"]]
+
     replica.run("chown", "root", f"{ETC}/conf.d")
     system.wait_for_status(replica, "^DEGRADED.*cannot write to .*conf.d")
+    assert f"chown -R postgres: {ETC}" in remedies()
     replica.run("chown", "postgres", f"{ETC}/conf.d")
+    assert f"chown -R postgres: {ETC}" not in remedies()
 
 
 def test_a_joint_restart_under_a_local_writer_needs_no_operator(system):

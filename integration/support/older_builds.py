@@ -7,7 +7,7 @@ from pathlib import Path
 from support import ROOT
 
 OLDER_COMMIT = "4031d2b"
-PREVIOUS_RELEASE = "02926c84"
+PREVIOUS_RELEASE = "073402de"
 
 
 def built(commit: str) -> str:

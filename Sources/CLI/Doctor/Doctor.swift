@@ -64,6 +64,9 @@ package struct Doctor: Sendable {
       name.flatMap { loaded.configuration.elector(node: $0, keys: loaded.keys) }
     }
     if firstSteps == nil { findings += judgeAgent(loaded) }
+    if let file: Configuration = loaded?.configuration, let agent {
+      findings += UpgradeLook.judge(file, versions: [agent.version] + agent.members.compactMap(\.version))
+    }
     let powers = PowerFacts.look()
     findings += PowersLook.judge(powers, loaded?.configuration)
     findings += StateFolderLook.look(folder)
@@ -83,6 +86,7 @@ package struct Doctor: Sendable {
       return Diagnosis(node: name?.text ?? agent?.node, findings: findings, stalls: stalls, members: [])
     }
     findings += BGPLook.look(loaded?.configuration.bgp, cluster, agent: agent)
+    if cluster.isVoter { findings += PostgreSQLLook.look(loaded?.configuration.services ?? []) }
     let hasServers = agent?.zone != nil || loaded?.configuration.expectsServers == true
     let zonePort = hasServers ? loaded?.configuration.cluster?.zonePort : nil
     let (stalls, members) = examine(

@@ -17,6 +17,12 @@ package struct InstalledCluster: Sendable {
   package var title: String { "\(version)/\(name)" }
   package var configuration: String { "/etc/postgresql/\(title)" }
 
+  /// The user postgres cannot write Afloat's settings to `configuration`. Only root can tell.
+  package var refusesSettings: Bool {
+    let test: String = #"test -w "$0" && { test -w "$0/conf.d" || ! test -e "$0/conf.d"; }"#
+    return Privileges.isRoot && Self.asPostgres("/bin/sh", "-c", test, configuration) == nil
+  }
+
   package static var all: [InstalledCluster] {
     (asPostgres("/usr/bin/pg_lsclusters", "--no-header") ?? "").split(separator: "\n").compactMap { line in
       let words: [String] = line.split(separator: " ").map(String.init)

@@ -98,6 +98,7 @@ import Testing
     "DebianPostgreSQL": ["Kernel", "Primitives"],
     "Doctor": [
       "BGP", "APIModel", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control",
+      "Alerts", "DebianPostgreSQL",
     ],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",

@@ -64,8 +64,13 @@ def test_a_tree_without_git_has_the_lowest_version_even_inside_a_checkout(tree):
     assert_rising("0.2.0", version(tree / "copy"), first)
 
 
-def test_the_changelog_is_open_for_the_programs_version_alone():
+def test_the_changelog_begins_with_the_programs_version_and_a_release_gets_no_further_change():
     (own,) = re.findall(r'version = "(.*)"', (ROOT / "Sources/Model/Control/Software.swift").read_text())
     sections = re.findall(r"^## (\S+) \((.*)\)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
-    assert [name for name, date in sections if date == "unreleased"] == [own] == [sections[0][0]]
+    assert sections[0][0] == own and "unreleased" not in [date for _, date in sections[1:]]
     assert_rising(*(name for name, _ in reversed(sections)))
+    if sections[0][1] != "unreleased" and (ROOT / ".git").exists():
+        git = ["git", "-c", f"safe.directory={ROOT}", "-C", ROOT]
+        release = output(*git, "log", "-1", "--format=%H", f"-S## {own} ({sections[0][1]})", "--", "CHANGELOG.md")
+        changed = output(*git, "diff", "--name-only", release, "--", "Sources") if release else ""
+        assert not changed, f"{own} is released: raise the version in Software.swift, and open its section of the changelog"

@@ -113,8 +113,7 @@ extension FirstFile {
           + "see /usr/share/doc/afloat/docs/guides/patroni.md)")
     }
     let directory: String = cluster.configuration
-    let test: String = #"test -w "$0" && { test -w "$0/conf.d" || ! test -e "$0/conf.d"; }"#
-    guard !Privileges.isRoot || InstalledCluster.asPostgres("/bin/sh", "-c", test, directory) != nil else {
+    if cluster.refusesSettings {
       throw ChangeStatus.refused.failure(
         "the user postgres cannot write Afloat's settings to \(directory) (run chown -R postgres: \(directory))")
     }
