@@ -42,6 +42,8 @@ class Guide:
         # Wrong output stops no later step, so one run shows all of it.
         self.wrong_output: list[str] = []
         self._printed: list[str] = []
+        # Each command gets a new shell, which repeats the earlier assignments of its machine.
+        self._variables: dict[str, str] = {}
 
     def follow(self, heading: str, on: Machine | None = None) -> str:
         """Runs the blocks of a section. `on` is the machine for the commands without a prompt."""
@@ -86,7 +88,10 @@ class Guide:
             if not pasted:
                 raise PageError(f"{place}: no command has printed `{command}`")
             command = pasted[-1]
-        printed = shell(machine, f"{command} {adding}".strip(), status, stdin, place)
+        variables = self._variables.get(machine.name, "")
+        if re.fullmatch(r"\w+=\S+", command):
+            self._variables[machine.name] = f"{variables}{command}; "
+        printed = shell(machine, f"{variables if '$' in command else ''}{command} {adding}".strip(), status, stdin, place)
         self._printed += printed.splitlines()
         self.compare(self._adapted(step.output), printed, place)
         return printed
