@@ -14,13 +14,9 @@ TESTS = {page: path for path in sorted(Path(__file__).parent.glob("*.py")) if (p
 NO_RUN_YET = {
     "adopt": None,
     "agency": None,
-    "alerts": None,
-    "automation": None,
-    "autoscaling": None,
     "bgp": None,
     "cloud": None,
     "home": None,
-    "install": None,
     "migrate": "features/migration/test_import_command.py",
     "patroni": None,
     "plain-vip": "release/package/test_plain_vip.py",
@@ -29,7 +25,6 @@ NO_RUN_YET = {
     "postgresql-upgrade": "postgresql/prove_major_upgrade.py",
     "static-copy": "features/dns_providers/test_static_copy_guide.py",
     "udp": "features/steering/test_udp_guide.py",
-    "upgrade": None,
 }
 SAMPLE = """# Title
 

@@ -1,8 +1,6 @@
 """The Debian package, built once, and machines on which it is installed."""
 
-import os
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
@@ -14,13 +12,6 @@ from lab.package import build_package, dependencies
 def package():
     """The package's file."""
     return build_package()
-
-
-@pytest.fixture(scope="session")
-def next_package():
-    """The same programs as a later version; $AFLOAT_NEXT_PACKAGE names another file."""
-    given = os.environ.get("AFLOAT_NEXT_PACKAGE")
-    return Path(given) if given else build_package("99.0")
 
 
 @pytest.fixture
