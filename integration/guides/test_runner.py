@@ -17,9 +17,6 @@ NO_RUN_YET = {
     "alerts": None,
     "automation": None,
     "autoscaling": None,
-    "bgp": None,
-    "cloud": None,
-    "home": None,
     "install": None,
     "migrate": "features/migration/test_import_command.py",
     "patroni": None,
@@ -27,7 +24,6 @@ NO_RUN_YET = {
     "postgresql": None,
     "postgresql-backup": "postgresql/test_backup_guide.py",
     "postgresql-upgrade": "postgresql/prove_major_upgrade.py",
-    "static-copy": "features/dns_providers/test_static_copy_guide.py",
     "udp": "features/steering/test_udp_guide.py",
     "upgrade": None,
 }
