@@ -12,8 +12,6 @@ DOCS = ROOT / "docs"
 TESTS = {page: path for path in sorted(Path(__file__).parent.glob("*.py")) if (page := accounts.constant(path, "PAGE"))}
 # The guides that the runner does not run yet. Some have a test that reads parts of the page by itself.
 NO_RUN_YET = {
-    "adopt": None,
-    "agency": None,
     "alerts": None,
     "automation": None,
     "autoscaling": None,
@@ -21,14 +19,11 @@ NO_RUN_YET = {
     "cloud": None,
     "home": None,
     "install": None,
-    "migrate": "features/migration/test_import_command.py",
     "patroni": None,
-    "plain-vip": "release/package/test_plain_vip.py",
     "postgresql": None,
     "postgresql-backup": "postgresql/test_backup_guide.py",
     "postgresql-upgrade": "postgresql/prove_major_upgrade.py",
     "static-copy": "features/dns_providers/test_static_copy_guide.py",
-    "udp": "features/steering/test_udp_guide.py",
     "upgrade": None,
 }
 SAMPLE = """# Title

@@ -54,6 +54,7 @@ class World:
         self.stage, self.package = stage, package
         self.machines: dict[str, Machine] = {}
         self.lan: Any = None
+        self.packages = PACKAGES
 
     @property
     def client(self) -> Host:
@@ -69,7 +70,7 @@ class World:
         names = "127.0.0.1 localhost\n" + "".join(f"{host.address} {name}\n" for name, host in hosts.items())
 
         def start(name: str) -> Machine:
-            machine = self.machines[name] = Machine(hosts[name], PACKAGES, afloat=self.package)
+            machine = self.machines[name] = Machine(hosts[name], self.packages, afloat=self.package)
             machine.name = name
             settings = Path(hosts[name].directory, "disk/changes/etc")
             for file, text in {**FILES, "hosts": names, "hostname": f"{name}\n"}.items():

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from lab import invariant
-from support.postgresql.database_agency import FILE, NAMES, TTL, opened
+from support.postgresql.database_agency import FILE, opened
 
 
 @pytest.fixture(scope="module")
@@ -29,22 +29,6 @@ def test_with_manual_failover_no_restart_moves_the_names(agency, command):
     leader, other = make_failover_manual(agency)
     with agency.customers():
         agency.stays_through(leader, other, *command.split(), is_manual=True)
-
-
-def test_with_manual_failover_the_names_wait_for_the_operator(agency):
-    leader, other = make_failover_manual(agency)
-    survivor = agency.machine(other)
-    with agency.customers():
-        agency.machine(leader).cut_power()
-        agency.wait(lambda: "failover is manual" in agency.status(survivor), "the request for an operator")
-        time.sleep(TTL)
-        said = other.says(NAMES[0])
-        with invariant():
-            assert said != other.name
-        assert said == leader.name
-        survivor.run("afloat", "move", "db", survivor.name, timeout=120)
-        agency.wait_for_names(other, NAMES[::20])
-        agency.machine(leader).boot()
 
 
 def test_with_manual_failover_a_move_to_a_stale_replica_is_refused_with_its_reason(agency):

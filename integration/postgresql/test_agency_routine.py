@@ -1,10 +1,10 @@
-"""The agency loses no acknowledged write in its daily work, in a cut between its sites, or in a power cut everywhere."""
+"""The agency loses no acknowledged write in a restart, a cut between its sites or a power cut everywhere, and replicates over TLS."""
 
 import time
 
 import pytest
 
-from support.postgresql.database_agency import FILE, NAME, NAMES, TTL, opened
+from support.postgresql.database_agency import NAMES, opened
 
 
 @pytest.fixture(scope="module")
@@ -27,26 +27,24 @@ def test_a_cut_between_the_sites_alone_moves_nothing(agency):
     assert said == {leader.name}
 
 
-def test_a_drained_leader_can_be_switched_off(agency):
+def test_replication_needs_tls_with_channel_binding(agency):
+    leader, other = agency.calm()
+    assert agency.sql(leader, "select bool_and(ssl) from pg_stat_ssl join pg_stat_replication using (pid)") == "t"
+    assert "channel_binding=require" in agency.sql(other, "select conninfo from pg_stat_wal_receiver")
+    place = f"host={leader.address} user=afloat dbname=postgres passfile=/etc/postgresql/15/main/afloat.pass sslmode=disable"
+    for kind in ("true", "false"):
+        assert "pg_hba.conf rejects" in agency.machine(other).run("psql", f"{place} replication={kind}", check=False).stderr
+
+
+def test_nothing_planned_moves_the_names_to_an_unhealthy_site(agency):
     leader, other = agency.calm()
     machine = agency.machine(leader)
-    with agency.customers():
-        began = time.monotonic()
-        assert "cached DNS answers" in machine.run("afloat", "drain", machine.name).stdout
-        assert time.monotonic() - began > TTL
-        assert all(agency.resolve(cache, name) == [other.address] for cache in agency.caches for name in NAMES[::10])
-        machine.reboot()
-        agency.wait(lambda: machine.run("afloat", "undrain", machine.name, check=False).returncode == 0, "the end of the drain")
-
-
-def test_one_file_adds_a_name_from_either_site(agency):
-    with agency.customers():
-        for machine in map(agency.machine, agency.sites):
-            leader, _ = agency.calm()
-            file = machine.path(FILE)
-            file.write_text(f"{file.read_text()}    from-{machine.name}: {NAME}\n")
-            machine.run("afloat", "apply", timeout=180)
-            agency.wait_for(leader.name, f"from-{machine.name}")
+    with agency.customers(), agency.without_shop(other):
+        agency.wait_for_writes()
+        for command in (["move", "db", agency.machine(other).name], ["drain", machine.name]):
+            done = machine.run("afloat", *command, check=False)
+            assert done.returncode != 0 and "an unhealthy site" in done.stderr
+        agency.stays_through(leader, other, "systemctl", "restart", "afloat")
 
 
 def test_the_names_return_to_the_leader_after_a_power_cut_everywhere(agency):

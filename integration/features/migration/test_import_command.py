@@ -1,4 +1,4 @@
-"""`afloat import` as an operator meets it: files, scripts, exit statuses, and the steps of docs/guides/migrate.md."""
+"""`afloat import` as an operator meets it: files, scripts and exit statuses. integration/guides runs the migration."""
 
 import json
 import os
@@ -7,19 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from lab import Agent, pki, wait_until
-from lab.agent import keygen
+from lab import pki
 from support import ROOT
 
 HAPROXY, KEEPALIVED = (str(ROOT / "cluster/import" / name) for name in ("haproxy.cfg", "keepalived.conf"))
 MEMBERS = ["--member", "n1=192.0.2.11", "--member", "n2=192.0.2.12"]
-
-
-def test_the_page_shows_the_real_result(afloat):
-    done = afloat("import", HAPROXY, KEEPALIVED, *MEMBERS)
-    shown = (ROOT / "docs/guides/migrate.md").read_text().split("```yaml\n")[1].split("```")[0]
-    assert done.returncode == 0 and shown in done.stdout
-    assert "haproxy.cfg:16: compression algo gzip" in done.stderr
 
 
 def test_the_report_links_once_to_the_general_differences(afloat):
@@ -85,37 +77,3 @@ def test_scripts_get_the_arguments_and_users_of_keepalived(afloat, tmp_path):
     assert subprocess.check_output([check], text=True) == "nobody\n"
     said = subprocess.check_output([hook], text=True, env={**os.environ, "AFLOAT_EVENT": "standby"})
     assert sorted(said.splitlines()) == ["INSTANCE web BACKUP 110", "a  b"]
-
-
-def test_a_running_pair_moves_to_afloat(afloat, stage):
-    lan = stage.lan(nodes=2, backends=2)
-    stage.backends(lan)
-
-    def head(path="/"):
-        return lan.client.run("curl", "-sIm5", "--noproxy", "*", f"http://192.0.2.100{path}", check=False).stdout
-
-    proxies = [node.start("haproxy", "-db", "-n", "100", "-f", HAPROXY, log="haproxy.log") for node in lan.nodes]
-    files = [Path(node.directory, "keepalived.conf") for node in lan.nodes]
-    text = Path(KEEPALIVED).read_text()
-    for node, file, own in zip(lan.nodes, files, [text, text.replace("MASTER", "BACKUP").replace("110", "100")], strict=True):
-        file.write_text(own)
-        node.start("keepalived", "-Pnl", "-f", str(file), "-p", f"{file}.pid", "-r", f"{file}.vrrp", log="keepalived.log")
-    done = afloat("import", HAPROXY, *files, *MEMBERS)
-    assert done.returncode == 0, done.stderr
-    key = keygen()
-    agents = [Agent(node, done.stdout.replace("cluster:\n", "cluster:\n  heartbeat: 200ms\n"), key=key).start() for node in lan.nodes]
-    try:
-        wait_until(lambda: lan.nodes[0].has("192.0.2.100") and " 200" in head(), 30, "the old pair", every=0.3)
-        wait_until(lambda: agents[0].afloat("adopt", "keepalived", "--check").returncode == 0, 30, "no obstacle", every=0.3)
-        assert agents[0].afloat("adopt", "keepalived").returncode == 0
-        for agent, proxy in zip(agents, proxies, strict=True):
-            wait_until(lambda: agent.afloat("drain", agent.name).returncode == 0, 30, "the drain", every=0.5)
-            proxy.terminate()
-            wait_until(lambda: agent.server_states() == {"b1": "up", "b2": "up"}, 30, "the servers", every=0.3)
-            assert " 200" in head()
-            assert agent.afloat("undrain", agent.name).returncode == 0
-        wait_until(lambda: agents[1].holder() == "n1", 30, "the preferred node", every=0.3)
-        assert " 200" in head() and " 403" in head("/admin/")
-    finally:
-        for agent in agents:
-            agent.stop()

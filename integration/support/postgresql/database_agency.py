@@ -29,7 +29,7 @@ from support.postgresql.database_afloat import package
 NAMES = [f"shop{number}" for number in range(100)]
 FILE = "/etc/afloat/afloat.yaml"
 TTL = 5
-# Milliseconds on each member's link in `opened()`. A round trip between two members takes four times as long.
+# Milliseconds on each member's link. A round trip between two members takes four times as long.
 DELAY = int(os.environ.get("AFLOAT_AGENCY_DELAY", "0"))
 NAME = f"{{follows: db, requires: [{{pool: web}}], ttl: {TTL}s}}"
 CONFIGURATION = """
@@ -71,10 +71,16 @@ class Shop:
 
     def __init__(self, site: Site) -> None:
         self.site = site
+        self.host, self.address = site.inside, site.inside.address
         self.server: ThreadingHTTPServer | None = None
 
+    def commit(self, number: int) -> None:
+        place = f"host={self.site.address} port=6432 user=shop dbname=postgres sslmode=require connect_timeout=3"
+        with contextlib.closing(psycopg2.connect(place)) as connection, connection:
+            connection.cursor().execute("insert into orders values (%s)", (number,))
+
     def start(self) -> None:
-        site = self.site
+        site, commit = self.site, self.commit
 
         class Handler(BaseHTTPRequestHandler):
             timeout = 10
@@ -89,10 +95,8 @@ class Shop:
                 self.wfile.write(site.name.encode())
 
             def do_POST(self) -> None:
-                place = f"host={site.address} port=6432 user=shop dbname=postgres sslmode=require connect_timeout=3"
                 try:
-                    with contextlib.closing(psycopg2.connect(place)) as connection, connection:
-                        connection.cursor().execute("insert into orders values (%s)", (int(self.path[1:]),))
+                    commit(int(self.path[1:]))
                 except psycopg2.Error:
                     self.do_GET(409)
                 else:
@@ -108,8 +112,8 @@ class Shop:
 
         def serve() -> None:
             # The handlers' threads inherit the namespace.
-            enter(site.inside.namespace)
-            self.server = Server((site.inside.address, PORT), Handler)
+            enter(self.host.namespace)
+            self.server = Server((self.address, PORT), Handler)
             self.server.serve_forever(0.1)
 
         threading.Thread(target=serve, daemon=True).start()
@@ -135,8 +139,10 @@ class Agency(SiteLab):
         # The time of each acknowledged number.
         self.acknowledged: dict[int, float] = {}
 
-    def open(self) -> None:
-        files = {"cluster.key": keygen(), "sites.key": self.key, "apply.key": keygen(), "afloat.yaml": CONFIGURATION}
+    def boot(self, milliseconds: int = DELAY) -> None:
+        """Three machines with the package, and this delay on each one's link. Both servers have a new database."""
+        for host in self.member_hosts if milliseconds else []:
+            delay(self, host.network, milliseconds)
         self.machines = [Machine(host, PACKAGES, [Volume(Path(host.directory) / "data.img", DATA)], package())
                          for host in self.member_hosts]
 
@@ -146,10 +152,17 @@ class Agency(SiteLab):
                 machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
             else:
                 fill_cluster(machine)
+
+        at_once(install, self.machines)
+
+    def open(self) -> None:
+        files = {"cluster.key": keygen(), "sites.key": self.key, "apply.key": keygen(), "afloat.yaml": CONFIGURATION}
+
+        def configure(machine: Machine) -> None:
             for name, text in files.items():
                 machine.run("sh", "-c", f"umask 077; cat > /etc/afloat/{name}", stdin=text)
 
-        at_once(install, self.machines)
+        at_once(configure, self.machines)
         for shop in self.shops.values():
             shop.start()
         at_once(lambda machine: machine.run("systemctl", "enable", "--now", "afloat"), self.machines[:2])
@@ -306,8 +319,7 @@ class Agency(SiteLab):
 def opened(milliseconds: int = DELAY) -> Iterator[Agency]:
     """A running agency, with this delay on each member's link."""
     with Agency() as lab:
-        for host in lab.member_hosts if milliseconds else []:
-            delay(lab, host.network, milliseconds)
+        lab.boot(milliseconds)
         lab.open()
         # The first connection also waits for ARP.
         lab.berlin.inside.connect(lab.helsinki.address, 80).close()
