@@ -1,4 +1,4 @@
-"""Without machines: every page has a test or is listed here, every test accounts for its page, and the runner reads pages right."""
+"""Without machines: every page has a test, every test accounts for its page, and the runner reads pages right."""
 
 from pathlib import Path
 
@@ -10,22 +10,6 @@ from support import ROOT
 
 DOCS = ROOT / "docs"
 TESTS = {page: path for path in sorted(Path(__file__).parent.glob("*.py")) if (page := accounts.constant(path, "PAGE"))}
-# The guides that the runner does not run yet. Some have a test that reads parts of the page by itself.
-NO_RUN_YET = {
-    "adopt": None,
-    "agency": None,
-    "bgp": None,
-    "cloud": None,
-    "home": None,
-    "migrate": "features/migration/test_import_command.py",
-    "patroni": None,
-    "plain-vip": "release/package/test_plain_vip.py",
-    "postgresql": None,
-    "postgresql-backup": "postgresql/test_backup_guide.py",
-    "postgresql-upgrade": "postgresql/prove_major_upgrade.py",
-    "static-copy": "features/dns_providers/test_static_copy_guide.py",
-    "udp": "features/steering/test_udp_guide.py",
-}
 SAMPLE = """# Title
 
 Run `afloat apply`, with `serve: all`.
@@ -50,10 +34,9 @@ vips: {}
 FILE = "cluster:\n  name: a    # stays\nvips:\n  web: {addresses: [192.0.2.100/24]}\n  # the end\n"
 
 
-def test_every_guide_has_a_test_or_is_listed():
+def test_every_guide_has_a_test():
     pages = {"tutorial.md", *(str(path.relative_to(DOCS)) for path in DOCS.glob("guides/*.md"))}
-    assert sorted([*TESTS, *(f"guides/{name}.md" for name in NO_RUN_YET)]) == sorted(pages)
-    assert [name for name, test in NO_RUN_YET.items() if test and f"{name}.md" not in (ROOT / "integration" / test).read_text()] == []
+    assert sorted(TESTS) == sorted(pages)
 
 
 @pytest.mark.parametrize("page", TESTS)

@@ -33,6 +33,11 @@ def test_the_members_are_upgraded_under_load(world, guide):
     settle(*members)
 
     with Traffic(world.client, VIP, clients=32, rate=1000) as traffic:
+        hand_over(later, members[0])
+        guide.run("dpkg-deb --extract", members[0])
+        guide.run("new/usr/bin/afloat check", members[0])
+        # The doctor may warn of the test machine's stalls.
+        assert "the agent of n1 says" in guide.run("new/usr/bin/afloat doctor", members[0], status=[0, 1])
         for member in members:
             install(guide, later, member)
             settle(member)

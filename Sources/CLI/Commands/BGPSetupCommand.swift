@@ -138,7 +138,8 @@ struct BGPSetupCommand: ParsableCommand {
       exit
       !
       ! Each eBGP neighbour needs an outbound policy that permits the VIPs' addresses, or FRR sends it nothing.
-      ! Give each neighbour `bfd` and `timers connect 5`, set bfdd=yes in /etc/frr/daemons, and do not set `bgp graceful-restart`.
+      ! Before you load these lines, set bgpd=yes and bfdd=yes in /etc/frr/daemons, and restart FRR if that changes the file.
+      ! Give each neighbour `bfd` and `timers connect 5`, and do not set `bgp graceful-restart`.
       ! Never announce a VIP by `network` or `redistribute connected`: that route would outlast a failover.
       ! If you redistribute connected routes, deny the /31 or /127 around each VIP address in the outbound policies.
       """
