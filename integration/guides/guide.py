@@ -3,6 +3,7 @@
 import re
 import time
 from collections.abc import Collection, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 from guides import editing
 from guides.accounts import KINDS
@@ -37,6 +38,8 @@ class Guide:
         self.page, self.machines = page, machines
         # The lab's words for names and addresses of the page.
         self.instead: dict[str, str] = {}
+        # The machines for the first lines of scripts, such as `# on every node`.
+        self.places: dict[str, Sequence[Machine]] = {}
         # The starts of shown lines that depend on the host.
         self.optional_lines: tuple[str, ...] = ()
         # Wrong output stops no later step, so one run shows all of it.
@@ -76,6 +79,9 @@ class Guide:
         return text
 
     def _run(self, step: Step, on: Machine | None, status: Collection[int] = (0,), stdin: str = "", adding: str = "") -> str:
+        if on is None and step.runs_on in self.places:
+            with ThreadPoolExecutor() as pool:
+                return "".join(pool.map(lambda one: self._run(step, one, status, stdin, adding), self.places[step.runs_on]))
         place, command = f"{self.page.name}:{step.line}", self._adapted(step.text)
         machine = self.machines.get(self._adapted(step.prompt), on)
         if machine is None:

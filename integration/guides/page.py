@@ -12,6 +12,8 @@ from pathlib import Path
 
 PARTS = re.compile(r"^ *```(?P<language>[^\n]*)\n(?P<block>.*?)^ *```$|^#+ (?P<heading>[^\n]*)|`(?P<span>[^`]+)`", re.DOTALL | re.MULTILINE)
 PROMPT = re.compile(r"^([\w-]*)# (.*)\n((?:(?![\w-]*# ).*\n)*)", re.MULTILINE)
+# A block that starts with such a comment is one script.
+PLACE = re.compile(r"# on (.+)\n")
 # Code in a sentence is a command if it starts like this.
 COMMAND = re.compile(r"(\(umask|afloat|ansible-playbook|apt|curl|dnf|docker|journalctl|ssh|systemctl) ")
 
@@ -38,6 +40,8 @@ class Step:
     prompt: str = ""
     output: str = ""
     is_in_sentence: bool = False
+    # The machines that a script's first line names, such as "every node".
+    runs_on: str = ""
 
     @property
     def written(self) -> str:
@@ -48,6 +52,8 @@ def _steps_of_block(language: str, block: str, line: int, section: str) -> Itera
     if language == "console" and PROMPT.match(block):
         for found in PROMPT.finditer(block):
             yield Step(Kind.COMMAND, found[2], line + block.count("\n", 0, found.start()), section, found[1], found[3])
+    elif language == "sh" and (place := PLACE.match(block)):
+        yield Step(Kind.COMMAND, block[place.end() :].rstrip(), line + 1, section, runs_on=place[1])
     elif language == "sh" and not block.startswith("#!"):
         for found in re.finditer(r"^[^#\n](?:\\\n|.)*", block, re.MULTILINE):
             yield Step(Kind.COMMAND, re.sub(r" +# .*", "", found[0]), line + block.count("\n", 0, found.start()), section)
