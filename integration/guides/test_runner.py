@@ -22,11 +22,7 @@ NO_RUN_YET = {
     "home": None,
     "install": None,
     "migrate": "features/migration/test_import_command.py",
-    "patroni": None,
     "plain-vip": "release/package/test_plain_vip.py",
-    "postgresql": None,
-    "postgresql-backup": "postgresql/test_backup_guide.py",
-    "postgresql-upgrade": "postgresql/prove_major_upgrade.py",
     "static-copy": "features/dns_providers/test_static_copy_guide.py",
     "udp": "features/steering/test_udp_guide.py",
     "upgrade": None,
@@ -80,6 +76,11 @@ def test_a_page_has_steps_in_sentences_and_blocks(sample):
         (15, "command", "n2# afloat join …", ""), (19, "block", "vips: {}\n", "")]
     with pytest.raises(PageError, match="longer key"):
         sample.find("drain n1", [Kind.COMMAND])
+
+
+def test_a_block_that_names_its_machines_is_one_script(tmp_path):
+    (tmp_path / "script.md").write_text("```sh\n# on every node\ncd /etc\nls\n```\n")
+    assert [(step.line, step.runs_on, step.text) for step in Page(tmp_path / "script.md").steps] == [(3, "every node", "cd /etc\nls")]
 
 
 @pytest.mark.parametrize("source, fault", [

@@ -10,9 +10,9 @@ ORACLES = {"Violation", "invariant", "assert_sound", "assert_rows", "assert_lead
            "wait_for_rows", "wait_for_archive", "customers", "Ledger", "Soak", "Trials", "Upkeep"}
 # A file, or one function of it.
 EXEMPT = {
+    "guides/test_postgresql_upgrade.py": "versions: PostgreSQL 15 to 17",
     "postgresql/prove_agency.py::test_no_write_is_lost": "soak: three rounds of the events in test_agency.py",
     "postgresql/prove_lived_in.py": "soak: 200 random steps",
-    "postgresql/prove_major_upgrade.py": "versions: PostgreSQL 15 to 17",
     "postgresql/test_soak.py": "soak: five steps of prove_lived_in.py",
     "postgresql/test_version_18.py": "versions: PostgreSQL 18",
     "release/portable/prove_image.py": "versions: the container's image, for the fence of test_service_ports.py",

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -42,8 +43,8 @@ class Patroni(System):
 
     packages = ("patroni", "etcd-server", "etcd-client", "vip-manager")
 
-    def __init__(self, lan: Any, settings: Settings = DEFAULTS) -> None:
-        super().__init__(lan)
+    def __init__(self, lan: Any, settings: Settings = DEFAULTS, afloat: Path | None = None) -> None:
+        super().__init__(lan, afloat)
         self.settings = settings
         self.notices_within = settings.ttl + settings.loop_wait + 5
 
