@@ -6,6 +6,7 @@ import pytest
 
 from guides import accounts, editing
 from guides.page import Kind, Page, PageError, missing_lines
+from runner import areas
 from support import ROOT
 
 DOCS = ROOT / "docs"
@@ -34,9 +35,11 @@ vips: {}
 FILE = "cluster:\n  name: a    # stays\nvips:\n  web: {addresses: [192.0.2.100/24]}\n  # the end\n"
 
 
-def test_every_guide_has_a_test():
+def test_every_guide_has_a_test_that_make_prove_runs():
     pages = {"tutorial.md", *(str(path.relative_to(DOCS)) for path in DOCS.glob("guides/*.md"))}
     assert sorted(TESTS) == sorted(pages)
+    (area,) = (area for area in areas.load() if area.name == "guides")
+    assert {str(test.relative_to(ROOT)) for test in TESTS.values()} <= set(area.proof_files())
 
 
 @pytest.mark.parametrize("page", TESTS)
