@@ -40,7 +40,7 @@ def test_the_guide_for_patroni(world, guide, is_paused, has_vip_manager):
     if not has_vip_manager:
         remove = f"systemctl disable --now vip-manager@15-main; dpkg --purge vip-manager; ip address flush dev eth0 to {VIP}"
         at_once(lambda machine: shell(machine, remove), system.machines)
-    assert "Patroni runs here" in shell(n1, "afloat init --postgresql --vip 192.0.2.102", status=[3])
+    assert "Patroni runs here" in guide.run("afloat init --postgresql", status=[3])
 
     if is_paused:
         guide.run("patronictl")

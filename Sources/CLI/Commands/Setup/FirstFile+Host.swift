@@ -19,6 +19,7 @@ extension FirstFile {
         "the host name \"\(host)\" is not a valid member name (change it with hostnamectl set-hostname)")
     }
     let (job, route): (FirstJob, FirstReach) = (options.job, options.route)
+    if job.postgresql { try Self.refuseBesidePatroni() }
     if !Files.exists(options.config),
       let (uplink, _) = try? Self.network(of: vip, on: options.interface, isRouted: true)
     {
@@ -53,6 +54,15 @@ extension FirstFile {
     throw ChangeStatus.refused.failure(
       "\(vip) is in use, and keepalived runs here (to take over its VIPs with `afloat adopt`, "
         + "see /usr/share/doc/afloat/docs/guides/adopt.md; otherwise choose an unused address)")
+  }
+
+  /// Call before the check of the address, because Patroni's primary may still have the VIP.
+  private static func refuseBesidePatroni() throws {
+    guard Processes.find(["patroni"]).isEmpty else {
+      throw ChangeStatus.refused.failure(
+        "Patroni runs here, and would fight Afloat for PostgreSQL (pause it, and stop it on every node; "
+          + "see /usr/share/doc/afloat/docs/guides/patroni.md)")
+    }
   }
 
   /// A routed VIP may lie in none of the networks. It then gets the interface of the default route.
@@ -107,11 +117,6 @@ extension FirstFile {
 
   private static func requireManageable(_ cluster: InstalledCluster) throws {
     if let obstacle: String = cluster.obstacle() { throw ChangeStatus.refused.failure(obstacle) }
-    guard Processes.find(["patroni"]).isEmpty else {
-      throw ChangeStatus.refused.failure(
-        "Patroni runs here, and would fight Afloat for PostgreSQL (pause it, and stop it on every node; "
-          + "see /usr/share/doc/afloat/docs/guides/patroni.md)")
-    }
     let directory: String = cluster.configuration
     let test: String = #"test -w "$0" && { test -w "$0/conf.d" || ! test -e "$0/conf.d"; }"#
     guard !Privileges.isRoot || InstalledCluster.asPostgres("/bin/sh", "-c", test, directory) != nil else {
