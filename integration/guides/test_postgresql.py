@@ -64,7 +64,7 @@ def test_two_databases_and_a_witness(world, guide, tmp_path):
     # Return to a plain PostgreSQL
     file = n2.path(FILE)
     file.write_text("".join(f"{text}\n" for name, text in entries(file.read_text()) if name not in ("vips", "services")))
-    guide.run("afloat apply --force", n2)
+    assert "Return to a plain PostgreSQL" in guide.run("afloat apply --force", n2)
     wait_until(lambda: not system.holders() and "starts as a primary" in n2.run("afloat", "events").stdout, 30, "the release of n2", 0.3)
     files = " ".join([guide.phrase("conf.d/afloat*"), guide.phrase("zz-afloat"), guide.phrase("afloat.pass")])
     for machine in system.machines:

@@ -74,7 +74,7 @@ def test_the_guide_for_major_upgrades(world, guide, package_17, has_apply):
     if has_apply:
         cluster = yaml.safe_load(guide.block("17/main"))["services"]["db"]["postgresql"]["cluster"]
         configure(leader, "services.db.postgresql", f"cluster: {cluster}")
-        guide.run("afloat apply", leader)
+        assert "without service" not in guide.run("afloat apply", leader)
     else:
         for machine in system.machines:
             guide.paste("17/main", machine)

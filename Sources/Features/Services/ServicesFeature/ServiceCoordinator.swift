@@ -95,9 +95,14 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     for service in reload.before.services where service.kind == .postgresql {
       guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
       else { continue }
+      // A major upgrade keeps the service, and gives it another cluster.
+      let stays: Bool = reload.configuration.services.contains { $0.kind == .postgresql && $0.name == service.name }
+      let effect: String = "replicas do not reconnect, and commits wait for them"
+      let advice: String = "to go on without Afloat, see \"Return to a plain PostgreSQL\" in the guide"
       reload.warnings.append(
-        "without service \(service.name), PostgreSQL's replicas do not reconnect, and commits wait for them "
-          + "(to go on without Afloat, see \"Return to a plain PostgreSQL\" in the guide)")
+        stays
+          ? "service \(service.name) no longer manages its former cluster: there, \(effect)"
+          : "without service \(service.name), PostgreSQL's \(effect) (\(advice))")
     }
     return nil
   }
