@@ -79,6 +79,15 @@ import Testing
     #expect(sources.shown.services[0].members[1].reason == reason)
   }
 
+  @Test(arguments: [true, false]) func `a node may lack writes only after the first term`(hasTerm: Bool) throws {
+    let sources = try sources { views in
+      views[n1] = nil
+      views[n2]?.copies = hasTerm ? [n1] : []
+      if !hasTerm { views[n2]?.term = nil }
+    }
+    #expect((sources.shown.services[0].members[1].reason == "its data may lack acknowledged writes") == hasTerm)
+  }
+
   @Test func `without a leader the verdict says since when, and what each node lacks`() throws {
     let sources = try sources { views in
       views[n1] = nil

@@ -157,7 +157,8 @@ package struct ServiceSurvey {
       return "it is configured with `promote: no`"
     }
     guard service.leader != nil else {
-      return member.counts == false
+      // Before its first term, a service has no synchronous replicas and no acknowledged writes.
+      return member.counts == false && service.term != nil
         ? "its data may lack acknowledged writes" : "it is waiting for a majority to grant it the leader lease"
     }
     if member.counts == false { return "it is not a synchronous replica yet" }
