@@ -62,6 +62,7 @@ def test_two_databases_and_a_witness(world, guide, tmp_path):
     wait_until(lambda: rows(system, n1) == rows(system, n2) == "1 2 3", 30, "all rows on both nodes", every=0.3)
 
     # Return to a plain PostgreSQL
+    guide.run("afloat pause db", n2)
     file = n2.path(FILE)
     file.write_text("".join(f"{text}\n" for name, text in entries(file.read_text()) if name not in ("vips", "services")))
     assert "Return to a plain PostgreSQL" in guide.run("afloat apply --force", n2)
@@ -72,7 +73,7 @@ def test_two_databases_and_a_witness(world, guide, tmp_path):
         machine.path(f"{ETC}/conf.d/own.conf").write_text(f"{guide.phrase('listen_addresses')} = '*'\n")
     system.sql(n2, guide.phrase("ALTER SYSTEM RESET"))
     shell(n2, f"systemctl restart {UNIT}")
-    assert system.sql(n2, "select pg_is_in_recovery()") == "f"
+    assert [system.sql(machine, "select pg_is_in_recovery()") for machine in (n1, n2)] == ["t", "f"]
     system.sql(n2, f"select pg_drop_replication_slot(slot_name) from pg_replication_slots; {guide.phrase('ALTER ROLE')}")
     assert write(client, 4, f"host={n2.host.address}") == "n2"
 
