@@ -62,7 +62,6 @@ def test_two_databases_and_a_witness(world, guide, tmp_path):
     wait_until(lambda: rows(system, n1) == rows(system, n2) == "1 2 3", 30, "all rows on both nodes", every=0.3)
 
     # Return to a plain PostgreSQL
-    guide.run("afloat pause db", n2)
     file = n2.path(FILE)
     file.write_text("".join(f"{text}\n" for name, text in entries(file.read_text()) if name not in ("vips", "services")))
     assert "Return to a plain PostgreSQL" in guide.run("afloat apply --force", n2)

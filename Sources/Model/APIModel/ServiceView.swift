@@ -94,6 +94,8 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var hasPendingNames: Bool?
   /// This node is exempt from the pause, and ends it once it leads. Nil from a release that cannot do that.
   package var isResuming: Bool?
+  /// A reload is about to remove the service here, so this node will not take it over.
+  package var isRenounced: Bool?
 
   package init(
     name: String, phase: Phase = .following, role: Role = .none, term: String? = nil, leader: NodeName? = nil,

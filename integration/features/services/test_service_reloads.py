@@ -3,6 +3,7 @@
 import os
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -79,6 +80,46 @@ def test_a_service_that_is_removed_and_added_during_its_promotion_runs_once(clus
     with invariant():
         assert len(running(cluster, tmp_path)) <= 1
     assert running(cluster, tmp_path) == [leader(cluster)]
+
+
+def test_the_leader_is_the_last_to_remove_a_service(cluster, tmp_path):
+    first = leader(cluster)
+    for agent in cluster.agents:
+        agent.write(cluster.configuration(extra=[]))
+    done = first.afloat("reload")
+    assert done.returncode != 0 and "on the other members first" in done.stderr, done
+    assert leader(cluster) is first
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(first.afloat, "reload")
+        # A successor would be promoted well within this time.
+        time.sleep(2)
+        for agent in cluster.agents:
+            assert agent is first or agent.afloat("reload").returncode == 0
+        assert waiting.result().returncode == 0
+    with invariant():
+        assert running(cluster, tmp_path) == [first]
+
+
+def test_services_with_different_leaders_are_removed_together(cluster, tmp_path):
+    first, folder = leader(cluster), tmp_path / "other"
+    second = cluster[successors(first)[0]]
+    folder.mkdir()
+    (folder / "job").write_text(PROGRAM.format(folder=folder))
+    (folder / "job").chmod(0o755)
+    run = ", ".join(f"{hook}: {folder}/job" for hook in ("check", "promote", "demote"))
+    other = f"  other: {{run: {{{run}, every: 200ms}}, ports: [5673], prefer: [{second.name}], failback: at_once}}\n"
+
+    def reload_all(text):
+        for agent in cluster.agents:
+            agent.write(text)
+        done = first.afloat("reload", "--all")
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    reload_all(cluster.configuration().replace("services:\n", "services:\n" + other))
+    wait_until(lambda: running(cluster, folder) == [second], 30, "the second service on its preferred member")
+    reload_all(cluster.configuration(extra=[]))
+    with invariant():
+        assert running(cluster, tmp_path) == [first] and running(cluster, folder) == [second]
 
 
 @pytest.mark.parametrize("has_successor", [True, False])

@@ -90,7 +90,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     if case .lease(let service, let number) = notice { services.leaseIs(number, of: service) }
   }
 
-  func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+  func prepare(_ reload: inout Reload) async throws -> PreparedReload? {
+    try await waitForRemovalByOthers(reload)
     guard !services.isStopping else { throw Refusal(.unavailable, "the agent is stopping") }
     for service in reload.before.services where service.kind == .postgresql {
       guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
@@ -180,7 +181,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   }
 
   /// Unlike `views`, this has the sites' health for this node too.
-  private func reportedViews(of service: String) -> [NodeName: ServiceView] {
+  func reportedViews(of service: String) -> [NodeName: ServiceView] {
     freshReports.compactMapValues { $0.services?.first { $0.name == service } }
   }
 

@@ -169,6 +169,11 @@ package final class ServicesKeeper: Sendable {
 
   func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
 
+  /// Until then, this node takes over none of these services.
+  func renounce(_ services: [String], until end: Instant) {
+    for service in services { lane(service)?.renounce(until: end) }
+  }
+
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
 
   package func receive(_ message: ServiceMessage, of service: String, from peer: NodeName, _ mark: VoteMark) {
