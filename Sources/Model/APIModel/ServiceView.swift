@@ -94,7 +94,9 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var hasPendingNames: Bool?
   /// This node is exempt from the pause, and ends it once it leads. Nil from a release that cannot do that.
   package var isResuming: Bool?
-  /// A reload is about to remove the service here, so this node will not take it over.
+  /// A reload is about to remove the service here.
+  package var isRemoving: Bool?
+  /// This node does not take over, because it or the leader removes the service.
   package var isRenounced: Bool?
 
   package init(

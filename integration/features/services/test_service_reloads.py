@@ -3,7 +3,6 @@
 import os
 import signal
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -82,22 +81,28 @@ def test_a_service_that_is_removed_and_added_during_its_promotion_runs_once(clus
     assert running(cluster, tmp_path) == [leader(cluster)]
 
 
-def test_the_leader_is_the_last_to_remove_a_service(cluster, tmp_path):
+def test_no_member_takes_over_from_a_leader_that_has_removed_the_service(cluster, tmp_path):
     first = leader(cluster)
-    for agent in cluster.agents:
-        agent.write(cluster.configuration(extra=[]))
-    done = first.afloat("reload")
-    assert done.returncode != 0 and "on the other members first" in done.stderr, done
-    assert leader(cluster) is first
-    with ThreadPoolExecutor() as pool:
-        waiting = pool.submit(first.afloat, "reload")
-        # A successor would be promoted well within this time.
-        time.sleep(2)
-        for agent in cluster.agents:
-            assert agent is first or agent.afloat("reload").returncode == 0
-        assert waiting.result().returncode == 0
+    others = [agent for agent in cluster.agents if agent is not first]
+
+    def reload(text):
+        first.write(text)
+        done = first.afloat("reload")
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    reload(cluster.configuration(extra=[]))
+    wait_until(lambda: "may still run the service" in others[0].afloat("services").stdout, 10, "the reason")
+    # A successor would stand well within this time, and wait for the old leader only after that.
+    time.sleep(4)
     with invariant():
         assert running(cluster, tmp_path) == [first]
+    assert [member["role"] for member in service(others[0])["members"] if member["name"] != first.name] == ["standby"] * 2
+    # The leader's return, and then its failure, must find the standbys ready.
+    reload(cluster.configuration())
+    wait_until(lambda: leader(cluster) and len(successors(leader(cluster))) == 2, 30, "a leader with two standbys")
+    second = leader(cluster)
+    (tmp_path / f"{second.name}.broken").touch()
+    wait_until(lambda: leader(cluster) not in (None, second), 30, "a failover")
 
 
 def test_services_with_different_leaders_are_removed_together(cluster, tmp_path):

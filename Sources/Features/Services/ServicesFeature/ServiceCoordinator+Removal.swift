@@ -1,5 +1,6 @@
-// A removed service keeps running without its fence, and its lease ends. A member that still had the service would then take over,
-// and the service would run twice. So the leader's reload comes last.
+// A removed service keeps running without its fence, and its lease ends. If another member then took over, it would run twice.
+// So the leader announces the removal, and goes on once the others have renounced the service. They keep to that for as long as
+// the leader's agent reports without the service.
 
 internal import APIModel
 internal import AgentKit
@@ -9,38 +10,52 @@ internal import Primitives
 internal import Settings
 
 extension ServiceCoordinator {
-  /// `apply` and `reload --all` reload all members at once. This is shorter than the time that either of them waits for a member.
+  /// This is shorter than the time that `apply` and `reload --all` wait for a member.
   private static let removalTimeout: TimeSpan = .seconds(8)
   private static let removalPollInterval: Duration = .milliseconds(20)
+  /// Each step renews a renouncement, and steps come twice a second.
+  private static let renouncementLifetime: TimeSpan = .seconds(2)
 
-  /// Returns once no other member would take over a service that this node leads and removes. Throws `Refusal` after the timeout.
-  func waitForRemovalByOthers(_ reload: Reload) async throws {
+  /// Returns once no other member would take over a removed service from this node. Throws `Refusal` after the timeout.
+  func announceRemovals(_ reload: Reload) async throws {
     let removed: [ServiceConfiguration] = reload.before.services.filter { service in
       service.isAutomatic && !reload.configuration.services.contains { $0.name == service.name }
     }
-    let names: [String] = removed.map(\.name)
-    guard !reload.isCheck, !services.isStopping, takeover(of: names) != nil else { return }
-    // The leaders of two removed services would wait for each other, so each renounces the other's service.
+    guard !reload.isCheck, !services.isStopping else { return }
     let deadline: Instant = Clock.monotonic + Self.removalTimeout
-    services.renounce(names, until: deadline + Self.removalTimeout)
-    while let (service, successors) = takeover(of: names) {
+    // The reload takes some more time after this wait.
+    for service in removed { services.announceRemoval(of: service.name, until: deadline + Self.removalTimeout) }
+    while let service: ServiceConfiguration = removed.first(where: { !rivals(for: $0).isEmpty }) {
       guard Clock.monotonic < deadline, (try? await Task.sleep(for: Self.removalPollInterval)) != nil else {
-        services.renounce(names, until: Clock.monotonic)
         throw Refusal(
           .unavailable,
-          "\(plan.node) leads service \(service), which would keep running here while \(successors.shortList) could take over",
-          advice: "remove the service on the other members first, or run afloat pause \(service)")
+          "\(plan.node) leads service \(service.name), which would keep running here while "
+            + "\(rivals(for: service).shortList) could take over",
+          advice: "remove it on all members at once, with afloat apply or afloat reload --all")
       }
     }
   }
 
-  private func takeover(of names: [String]) -> (service: String, successors: [String])? {
-    for own in services.views where names.contains(own.name) && (own.role == .leader || own.phase != .following) {
-      let successors: [String] = reportedViews(of: own.name).filter { node, view in
-        node != plan.node && view.role != .witness && !view.isPaused && view.isRenounced != true
-      }.keys.map(\.text).sorted()
-      if !successors.isEmpty { return (own.name, successors) }
-    }
-    return nil
+  /// The members that could take the service over from this node. Those with an older release never renounce.
+  private func rivals(for service: ServiceConfiguration) -> [String] {
+    guard services.views.contains(where: { $0.name == service.name && $0.mayRunService }) else { return [] }
+    return reportedViews(of: service.name).filter { node, view in
+      node != plan.node && view.role != .witness && !view.isPaused && (view.isRenounced != true || view.mayRunService)
+    }.keys.map(\.text).sorted()
   }
+
+  func renounceRemovedServices(now: Instant) {
+    let (plan, reports): (ClusterPlan, [NodeName: NodeReport]) = (plan, freshReports)
+    for own in services.views {
+      guard let leader: NodeName = own.leader, leader != plan.node, let report: NodeReport = reports[leader],
+        plan.cluster.members.contains(where: { $0.name == leader && $0.role == .voter }),
+        report.services?.contains(where: { $0.name == own.name && $0.isRemoving != true }) != true
+      else { continue }
+      services.renounce(own.name, until: now + Self.renouncementLifetime)
+    }
+  }
+}
+
+extension ServiceView {
+  fileprivate var mayRunService: Bool { role == .leader || phase != .following }
 }

@@ -91,7 +91,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   }
 
   func prepare(_ reload: inout Reload) async throws -> PreparedReload? {
-    try await waitForRemovalByOthers(reload)
+    try await announceRemovals(reload)
     guard !services.isStopping else { throw Refusal(.unavailable, "the agent is stopping") }
     for service in reload.before.services where service.kind == .postgresql {
       guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
@@ -127,6 +127,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   func step(_ step: inout ClusterStep) {
     act(on: step.intents)
     guard !plan.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
+    renounceRemovedServices(now: step.now)
     let unroutable = controls.view.obstructedVIPs
     services.setUnroutable(
       Set(plan.services.filter { $0.vip.map(unroutable.contains) == true || hasBetterStandby($0) }.map(\.name)))

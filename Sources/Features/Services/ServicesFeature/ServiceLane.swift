@@ -46,8 +46,7 @@ final class ServiceLane: @unchecked Sendable {
   private var wish: ServiceWish
   private var isWatchingFence: Bool = false
   private var wantsLease = false
-  /// Until then a reload is about to remove the service, so only its leader stands for the lease.
-  private var renouncedUntil: Instant?
+  private var renouncement: Renouncement = Renouncement()
   /// Counts timers, so that an old one changes nothing.
   private var timer = 0
   private var leader: ProcessWatch?
@@ -133,10 +132,10 @@ final class ServiceLane: @unchecked Sendable {
 
   func post(_ event: ServiceEvent) { queue.async { [self] in tell(event) } }
 
-  func renounce(until end: Instant) {
+  func renounce(until end: Instant, isRemoving: Bool) {
     queue.async { [self] in
       guard !isStopped else { return }
-      renouncedUntil = end
+      renouncement.extend(until: end, isRemoving: isRemoving)
       standAsWanted(toleratesMiss: true)
       publish()
     }
@@ -201,7 +200,7 @@ final class ServiceLane: @unchecked Sendable {
       defer { shown = view }
       return shown.phase != view.phase || shown.leader != view.leader || shown.isStreaming != view.isStreaming
         || shown.isPaused != view.isPaused || shown.isResuming != view.isResuming
-        || shown.isRenounced != view.isRenounced
+        || shown.isRenounced != view.isRenounced || shown.isRemoving != view.isRemoving
     }
     handsOver.store(node.isHandingOver, ordering: .releasing)
     if isNew { around.changed() }
@@ -269,7 +268,7 @@ final class ServiceLane: @unchecked Sendable {
   /// The gate can also fail later. A node that stands gives up at the second miss, because one may only be a reload.
   private func standAsWanted(toleratesMiss: Bool = false) {
     let isFenced: Bool = around.isFenced(name)
-    let mayStand: Bool = !isRenounced || lease != 0 || node.voter.record?.leader == node.me
+    let mayStand: Bool = !renouncement.holds(at: Clock.monotonic) || lease != 0 || node.voter.record?.leader == node.me
     let stands: Bool = wantsLease && mayStand && (isFenced || toleratesMiss && wish.stands)
     if stands != wish.stands {
       ask(ServiceWish(service: name, stands: stands, openIn: stands ? wish.openIn : 0))
@@ -283,8 +282,6 @@ final class ServiceLane: @unchecked Sendable {
       if !stands || !wish.stands { publish() }
     }
   }
-
-  private var isRenounced: Bool { renouncedUntil.map { Clock.monotonic < $0 } ?? false }
 
   private func isOnDisk() -> Bool {
     do {
@@ -415,7 +412,7 @@ final class ServiceLane: @unchecked Sendable {
     view.sinceUnixNanoseconds = changedAt?.dated(by: .now).unixNanoseconds ?? 0
     if let handedOverAt, Clock.monotonic - handedOverAt < .seconds(15) { view.hasHandedOver = true }
     view.database = database
-    if isRenounced { view.isRenounced = true }
+    renouncement.show(in: &view, at: Clock.monotonic)
     // `afloat pause` waits for this: the check lets the leader's database start as a primary.
     if view.role == .leader, node.setup.marksEachStart, !hasCheckedInPause, !node.overrides.isResuming {
       view.isPaused = false

@@ -169,10 +169,9 @@ package final class ServicesKeeper: Sendable {
 
   func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
 
-  /// Until then, this node takes over none of these services.
-  func renounce(_ services: [String], until end: Instant) {
-    for service in services { lane(service)?.renounce(until: end) }
-  }
+  func announceRemoval(of service: String, until end: Instant) { lane(service)?.renounce(until: end, isRemoving: true) }
+
+  func renounce(_ service: String, until end: Instant) { lane(service)?.renounce(until: end, isRemoving: false) }
 
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
 
