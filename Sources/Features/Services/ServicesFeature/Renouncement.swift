@@ -22,6 +22,6 @@ struct Renouncement {
     guard let leader: NodeName = view.leader, view.phase == .following else { return }
     view.reason =
       "it does not take over, because \(leader) may still run the service after removing it "
-      + "(give all members the same configuration)"
+      + "(give all members the same configuration, or stop the service and the agent on \(leader))"
   }
 }

@@ -13,6 +13,8 @@ extension ServiceCoordinator {
   /// This is shorter than the time that `apply` and `reload --all` wait for a member.
   private static let removalTimeout: TimeSpan = .seconds(8)
   private static let removalPollInterval: Duration = .milliseconds(20)
+  /// This covers the rest of the reload. A reload that is refused after all delays a failover by as much.
+  private static let announcementLifetime: TimeSpan = .seconds(3)
   /// Each step renews a renouncement, and steps come twice a second.
   private static let renouncementLifetime: TimeSpan = .seconds(2)
 
@@ -23,9 +25,11 @@ extension ServiceCoordinator {
     }
     guard !reload.isCheck, !services.isStopping else { return }
     let deadline: Instant = Clock.monotonic + Self.removalTimeout
-    // The reload takes some more time after this wait.
-    for service in removed { services.announceRemoval(of: service.name, until: deadline + Self.removalTimeout) }
-    while let service: ServiceConfiguration = removed.first(where: { !rivals(for: $0).isEmpty }) {
+    while true {
+      for service in removed {
+        services.announceRemoval(of: service.name, until: Clock.monotonic + Self.announcementLifetime)
+      }
+      guard let service: ServiceConfiguration = removed.first(where: { !rivals(for: $0).isEmpty }) else { return }
       guard Clock.monotonic < deadline, (try? await Task.sleep(for: Self.removalPollInterval)) != nil else {
         throw Refusal(
           .unavailable,
@@ -38,9 +42,13 @@ extension ServiceCoordinator {
 
   /// The members that could take the service over from this node. Those with an older release never renounce.
   private func rivals(for service: ServiceConfiguration) -> [String] {
-    guard services.views.contains(where: { $0.name == service.name && $0.mayRunService }) else { return [] }
+    let me: NodeName = plan.node
+    guard let own: ServiceView = services.views.first(where: { $0.name == service.name }),
+      own.role == .leader || own.claimsLeadership(as: me)
+    else { return [] }
     return reportedViews(of: service.name).filter { node, view in
-      node != plan.node && view.role != .witness && !view.isPaused && (view.isRenounced != true || view.mayRunService)
+      node != me && view.role != .witness && !view.isPaused
+        && (view.isRenounced != true || view.claimsLeadership(as: node))
     }.keys.map(\.text).sorted()
   }
 
@@ -57,5 +65,5 @@ extension ServiceCoordinator {
 }
 
 extension ServiceView {
-  fileprivate var mayRunService: Bool { role == .leader || phase != .following }
+  fileprivate func claimsLeadership(as node: NodeName) -> Bool { phase != .following || leader == node }
 }

@@ -268,7 +268,7 @@ final class ServiceLane: @unchecked Sendable {
   /// The gate can also fail later. A node that stands gives up at the second miss, because one may only be a reload.
   private func standAsWanted(toleratesMiss: Bool = false) {
     let isFenced: Bool = around.isFenced(name)
-    let mayStand: Bool = !renouncement.holds(at: Clock.monotonic) || lease != 0 || node.voter.record?.leader == node.me
+    let mayStand: Bool = !renouncement.holds(at: Clock.monotonic) || node.voter.record?.leader == node.me
     let stands: Bool = wantsLease && mayStand && (isFenced || toleratesMiss && wish.stands)
     if stands != wish.stands {
       ask(ServiceWish(service: name, stands: stands, openIn: stands ? wish.openIn : 0))

@@ -319,7 +319,7 @@ package final class ServicesKeeper: Sendable {
     let known = lanes.values.map(\.view)
     let broken = faults.map { name, fault in
       var view = ServiceView(name: name, reason: fault)
-      view.problems = [fault]
+      (view.problems, view.isRenounced) = ([fault], true)
       return view
     }
     return (known + broken).sorted { $0.name < $1.name }
