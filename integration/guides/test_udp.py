@@ -82,9 +82,6 @@ def test_the_guide_for_dns_and_syslog(world, guide):
     # The programs run on the members, and the new listener loses no message.
     n1.path(FILE).write_text(without_listeners)
     shell(n1, "afloat apply --watch 0 --force")
-    # The agents would use the former servers until the first checks; see the known issues.
-    for member in (n1, n2):
-        shell(member, "systemctl restart afloat")
     good, bad = start_servers(guide, [n1.host, n2.host])
     settle(n1, n2)
     guide.paste("mode: direct", n1)

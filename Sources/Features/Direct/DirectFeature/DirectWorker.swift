@@ -67,8 +67,10 @@ struct DirectWorker: ClusterReading {
 
   mutating func configure(_ configuration: Configuration) {
     if listeners != configuration.directListeners { asked = [] }
-    for pool in pools where !configuration.pools.contains(pool) { states.noteChange(of: pool.name, now: Clock.boot) }
-    (listeners, pools, networksAt) = (configuration.directListeners, configuration.pools, Instant(nanoseconds: 0))
+    // Without listeners, the balancer keeps its previous pools for the open connections.
+    let next: [PoolConfiguration] = configuration.hasListeners ? configuration.pools : []
+    states.noteReload(from: pools, to: next, now: Clock.monotonic)
+    (listeners, pools, networksAt) = (configuration.directListeners, next, Instant(nanoseconds: 0))
   }
 
   mutating func scanSoon() { scanAt = Instant(nanoseconds: 0) }
@@ -224,7 +226,7 @@ struct DirectWorker: ClusterReading {
     let (names, isAlone) = (poolNames(of: listeners), !otherVoters.isEmpty && otherVoters.isSubset(of: dead))
     let seen = view.balancer?.pools.filter { names.contains($0.name) }
     let believed = seen.map { checks.filter($0, of: pools, isAlone: isAlone, now: now) }
-    states.follow(believed, named: names, now: now)
+    states.follow(believed, statusAt: view.balancerAt, named: names, now: now)
     paths.names.follow(states, now: now)
     let tunnelled = Set(vips.filter(\.servers.areSteered).flatMap { $0.addresses.map(\.address) })
     paths.probed = observer.probe(listeners, pools: pools, layout: layout, states: states, now: now)

@@ -17,12 +17,22 @@ struct FallbackTests {
     }
   }
 
+  @Test func aServerThatMovesFromTheFallbackIntoThePoolKeepsItsPins() {
+    var scene = Scene(nil)
+    scene.fallback = [server(2)]
+    scene.see([server(1)])
+    scene.fallback = nil
+    scene.changePool(seconds: 1)
+    scene.see([server(1), server(2, .starting)], seconds: 1, age: 0.01)
+    #expect(scene.table?.servers[id(2)] != nil)
+  }
+
   @Test func aRemovedFallbackServesUntilNewServersAreChecked() {
     var scene = Scene(nil)
     scene.fallback = [server(2)]
     scene.see([server(1, .down)])
     scene.fallback = nil
-    scene.states.noteChange(of: "p", now: at(0))
+    scene.changePool(seconds: 0)
     scene.see([server(1, .down)])
     scene.see([server(3, .starting)], seconds: 1)
     #expect(scene.table?.weights == [id(2): 100])

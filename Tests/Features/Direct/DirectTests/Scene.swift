@@ -43,10 +43,17 @@ struct Scene {
 
   var table: DirectTable? { layout.tables.values.first }
 
-  mutating func see(_ servers: [ServerStatus]?, seconds: Double = 0) {
+  mutating func changePool(seconds: Double) {
+    let next = PoolConfiguration(
+      name: pool, balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
+    states.noteReload(from: [], to: [next], now: at(seconds))
+  }
+
+  mutating func see(_ servers: [ServerStatus]?, seconds: Double = 0, age: Double = 0) {
     let spare = PoolStatus(name: "spare", servers: fallback ?? [])
     let names: Set = fallback == nil ? [pool] : [pool, spare.name]
-    states.follow(servers.map { [PoolStatus(name: pool, servers: $0), spare] }, named: names, now: at(seconds))
+    let statuses = servers.map { [PoolStatus(name: pool, servers: $0), spare] }
+    states.follow(statuses, statusAt: at(seconds - age), named: names, now: at(seconds))
     paths.names.follow(states, now: at(seconds))
     let binds = [false, true].map { DirectListener.Bind(Endpoint(address: vip, port: 53), isUDP: $0) }
     var pools = [pool, spare.name].map {

@@ -6,6 +6,17 @@ import Primitives
 import Testing
 
 struct TableTests {
+  @Test func aNewListenerTakesNoServersFromAStatusThatPrecedesTheReload() {
+    var scene = Scene(nil)
+    scene.changePool(seconds: 10)
+    scene.see([server(1)], seconds: 13, age: 3.1)
+    #expect(scene.table == nil)
+    scene.see([server(2, .starting)], seconds: 14)
+    #expect(scene.table == nil)
+    scene.see([server(2)], seconds: 15)
+    #expect(scene.table?.weights == [id(2): 100])
+  }
+
   @Test func rowsFollowTheWeights() {
     let weights = [id(1): 100, id(2): 200, id(3): 690, id(4): 10, id(5): 0]
     let rows = Rendezvous.rows(weights, seed: 1)
