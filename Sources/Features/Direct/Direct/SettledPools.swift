@@ -11,8 +11,8 @@ package struct SettledPools: Sendable {
   package private(set) var servers: [String: [ServerStatus]] = [:]
   private var waitingSince: [String: Instant] = [:]
   private var outdated: Set<String> = []
-  /// A status that is no newer may show the pool's previous servers.
-  private var changedAt: [String: Instant] = [:]
+  /// By pool. A status that is no newer than the change may show the previous servers.
+  private var changes: [String: (at: Instant, endpoints: [Endpoint])] = [:]
 
   package init() {}
 
@@ -20,18 +20,22 @@ package struct SettledPools: Sendable {
 
   /// The balancer already has the new pools. `now` is on the clock of `follow`'s `statusAt`.
   package mutating func noteReload(from before: [PoolConfiguration], to after: [PoolConfiguration], now: Instant) {
-    for pool in after where !before.contains(pool) { changedAt[pool.name] = now }
+    for pool in after where !before.contains(pool) { changes[pool.name] = (now, pool.servers.map(\.endpoint)) }
   }
 
   /// `pools` is nil while the balancer is down.
   package mutating func follow(_ pools: [PoolStatus]?, statusAt: Instant?, named names: Set<String>, now: Instant) {
     servers = servers.filter { names.contains($0.key) }
     let waited = exchange(&waitingSince, with: [:])
-    changedAt = changedAt.filter { change in statusAt.map { $0 <= change.value } ?? true }
-    outdated = Set(changedAt.keys)
+    if let statusAt { changes = changes.filter { statusAt <= $0.value.at } }
+    outdated = Set(changes.keys)
     for pool in pools ?? [] where names.contains(pool.name) {
-      // A pool in use follows every status, because an added server may bring pins from another pool.
-      if servers[pool.name] == nil, changedAt[pool.name] != nil { continue }
+      // A pool's first table must not have former servers. A pool in use keeps them until the new ones are checked.
+      if servers[pool.name] == nil, let configured: [Endpoint] = changes[pool.name]?.endpoints,
+        pool.servers.contains(where: { !configured.contains($0.endpoint) })
+      {
+        continue
+      }
       let serving = servers[pool.name].map { Set($0.filter { $0.state == .up }.map(\.endpoint.address)) }
       // Without a usable server, the previous table is better than an empty one.
       let isEmpty = !pool.servers.contains { $0.state.takesNewClients(weight: $0.weight) }

@@ -22,7 +22,7 @@ struct FallbackTests {
     scene.fallback = [server(2)]
     scene.see([server(1)])
     scene.fallback = nil
-    scene.changePool(seconds: 1)
+    scene.changePool(to: [1, 2], seconds: 1)
     scene.see([server(1), server(2, .starting)], seconds: 1, age: 0.01)
     #expect(scene.table?.servers[id(2)] != nil)
   }
@@ -32,7 +32,7 @@ struct FallbackTests {
     scene.fallback = [server(2)]
     scene.see([server(1, .down)])
     scene.fallback = nil
-    scene.changePool(seconds: 0)
+    scene.changePool(to: [3], seconds: 0)
     scene.see([server(1, .down)])
     scene.see([server(3, .starting)], seconds: 1)
     #expect(scene.table?.weights == [id(2): 100])

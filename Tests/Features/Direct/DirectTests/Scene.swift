@@ -43,9 +43,10 @@ struct Scene {
 
   var table: DirectTable? { layout.tables.values.first }
 
-  mutating func changePool(seconds: Double) {
+  mutating func changePool(to hosts: [Int], seconds: Double) {
+    let servers = hosts.map { ServerConfiguration(name: "s\($0)", endpoint: server($0).endpoint) }
     let next = PoolConfiguration(
-      name: pool, balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
+      name: pool, balance: .roundRobin, affinity: .none, servers: servers, check: .init(kind: .none))
     states.noteReload(from: [], to: [next], now: at(seconds))
   }
 

@@ -6,9 +6,16 @@ import Primitives
 import Testing
 
 struct TableTests {
-  @Test func aNewListenerTakesNoServersFromAStatusThatPrecedesTheReload() {
+  @Test func aNewListenerNeedsNoSecondStatusIfTheFirstShowsItsServers() {
     var scene = Scene(nil)
-    scene.changePool(seconds: 10)
+    scene.changePool(to: [2], seconds: 10)
+    scene.see([server(2)], seconds: 10, age: 0.01)
+    #expect(scene.table?.weights == [id(2): 100])
+  }
+
+  @Test func aNewListenerTakesNoFormerServersFromAStatusThatPrecedesTheReload() {
+    var scene = Scene(nil)
+    scene.changePool(to: [2], seconds: 10)
     scene.see([server(1)], seconds: 13, age: 3.1)
     #expect(scene.table == nil)
     scene.see([server(2, .starting)], seconds: 14)
