@@ -130,13 +130,16 @@ struct Drill: ClusterReading, Sendable {
 
   /// The VIP's hook may open the ports that a standby's rules drop. The trial also covers a hint that has not lasted yet.
   private func beginHookTrial(on member: NodeName) async {
-    guard let vip, vip.onChange != nil else { return }
+    guard let vip, plan.cluster.vips.hooked.contains(vip.name) else { return }
     if member == plan.node {
       await agent.parts.first(offering: NetworkMonitor.self)?.beginHookTrial(of: vip.name)
     } else {
       peers.send(NetworkMonitor.Message.hookTrial(vip: vip.name), to: member)
     }
-    for _ in 0..<Self.trialPolls where badChecks(of: member) == .ports { try? await Task.sleep(for: Self.interval) }
+    let group: [String] = plan.cluster.vips.moving(with: vip.name).map(\.name)
+    for _ in 0..<Self.trialPolls where group.contains(where: { badChecks(of: member, for: $0) == .ports }) {
+      try? await Task.sleep(for: Self.interval)
+    }
   }
 
   /// `afloat move` only warns of these.
@@ -254,7 +257,12 @@ struct Drill: ClusterReading, Sendable {
     return await DrillProbe(cluster: cluster, furtherPorts: survey.ports).ask(about: vip.name, besides: holder)
   }
 
-  private func badChecks(of member: NodeName) -> Checks {
-    status.flatMap { controls.view.elector?.grades(for: $0).first { $0.member == member } }?.grades.faults ?? Checks()
+  private func badChecks(of member: NodeName) -> Checks { vip.map { badChecks(of: member, for: $0.name) } ?? Checks() }
+
+  private func badChecks(of member: NodeName, for vip: String) -> Checks {
+    guard let elector: ElectorStatus = controls.view.elector,
+      let status: VIPStatus = elector.vips.first(where: { $0.name == vip })
+    else { return Checks() }
+    return elector.grades(for: status).first { $0.member == member }?.grades.faults ?? Checks()
   }
 }

@@ -54,8 +54,7 @@ extension NetworkMonitor {
     }
     servedPorts.note(reached, named: named, now: now)
 
-    hookedPorts.note(
-      survey, hooked: Set(plan.cluster.vips.filter { $0.onChange != nil }.map(\.name)), held: held, now: now)
+    hookedPorts.note(survey, hooked: plan.cluster.vips.hooked, held: held, now: now)
     let served: [String] = plan.cluster.vips.filter { held.contains($0.name) || $0.standbysServe }.map(\.name)
     passedPorts.note(
       survey, suspected: networkBook.suspectedPorts(of: plan.node), served: served, members: probers, now: now)
