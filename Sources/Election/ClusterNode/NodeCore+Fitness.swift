@@ -35,6 +35,10 @@ extension NodeCore {
     vips[vip.value].fitness.isGraded && candidacies[vip, selfIndex].grades?.isDeaf == true
   }
 
+  func hasClaimedAlone(_ vip: VIPIndex) -> Bool {
+    candidacies[vip, selfIndex].grades?.contact ?? .connected <= .claimedAlone
+  }
+
   /// An earlier release would give a share to a beaten member, unless that calls itself ineligible.
   func hidesEligibility(_ vip: VIPIndex) -> Bool {
     guard candidacies[vip, selfIndex].isBeaten, !vips[vip.value].isClaimed else { return false }

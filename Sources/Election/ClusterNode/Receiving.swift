@@ -391,7 +391,9 @@ extension NodeCore {
   /// Whoever comes back may bring neighbours with it whose caches name another holder.
   private mutating func announceAllAgain(now: Instant, unlessUnderWay: Bool = false) {
     for slot in 0..<vipCount where !(unlessUnderWay && vips[slot].announcements.isBursting) {
-      announceAgain(slot, now: now)
+      // A node that was only deaf would reset the holder's connections. The holder's claim arrives within a detection time.
+      let mayHaveBeenDeaf: Bool = vips[slot].secondBurstAt != .distantFuture && hasClaimedAlone(VIPIndex(slot))
+      announceAgain(slot, now: mayHaveBeenDeaf ? now + detectionTime : now)
     }
   }
 

@@ -369,7 +369,7 @@ extension NodeCore {
     if now >= vips[slot].secondBurstAt {
       vips[slot].secondBurstAt = .distantFuture
       // If this node is deaf, the former holder has defended the VIP until now, and its release does not arrive here.
-      if candidacies[vip, selfIndex].grades?.contact ?? .connected <= .claimedAlone { announceAgain(slot, now: now) }
+      if hasClaimedAlone(vip) { announceAgain(slot, now: now) }
     }
     guard now >= vips[slot].announcements.next else { return }
     if !isDeaf(vip) { effects.append(.announce(vip)) }

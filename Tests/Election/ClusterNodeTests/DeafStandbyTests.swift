@@ -35,6 +35,29 @@ private let web: VIPIndex = VIPIndex(0)
     #expect(bench.holders() == [1] && lastAnnouncer(bench) == 1 && bench.acquisitions().map(\.node) == [0])
   }
 
+  @Test func `loses no client to a standby that hears a third member first`() {
+    var bench: Bench = cluster(count: 3)
+    bench.cut = [[1, 0], [2, 0]]
+    bench.run(.milliseconds(500))
+    bench.clear()
+    bench.cut = [[1, 0]]
+    bench.run(.milliseconds(11))
+    bench.cut = []
+    bench.run(.milliseconds(100))
+    #expect(bench.holders() == [1] && !bench.made.contains { $0.node == 0 && $0.effect == .announce(web) })
+  }
+
+  @Test func `is replaced by a standby that announces again once it hears a third member`() {
+    var bench: Bench = cluster(count: 3)
+    let isolated: [[Int]] = [[1, 0], [1, 2], [0, 1], [2, 1]]
+    bench.cut = .init(isolated + [[2, 0]])
+    bench.run(.milliseconds(1_500))
+    bench.clear()
+    bench.cut = .init(isolated)
+    bench.run(.milliseconds(100))
+    #expect(bench.holders().contains(0) && bench.made.contains { $0.node == 0 && $0.effect == .announce(web) })
+  }
+
   @Test func `yields in a pair if the gap lasts, and the standby announces last`() {
     var bench: Bench = cluster(count: 2)
     bench.cut = [[1, 0]]
