@@ -59,6 +59,19 @@ def test_a_drill_finds_a_standby_without_the_holders_program(stage):
     assert done.returncode == 1 and f"cannot reach {cluster.vip}:81" in done.stdout and holder.holder() == holder.name
 
 
+def test_a_drill_probes_every_vip_of_a_group(stage):
+    other = "192.0.2.101"
+    sibling = f"  other: {{addresses: [{other}/24], group: both}}"
+    cluster = stage.cluster(nodes=2, backends=1, vip_options={"group": "both"}, vips=[sibling])
+    holder = cluster.holder()
+    (standby,) = (agent for agent in cluster.agents if agent is not holder)
+    wait_until(lambda: all(len(one["eligible"]) == 2 for one in holder.query("vips")), 20, "an eligible standby")
+    succeeded(holder.afloat("drill", "web", "--watch", "1s"))
+    cluster.lan._nft(f"add rule bridge lab pass oifname {standby.name} ip daddr {other} drop")
+    done = holder.afloat("drill", "web", "--watch", "1s")
+    assert done.returncode == 1 and f"cannot reach {other}:80" in done.stdout and holder.holder() == holder.name, done.stdout
+
+
 def test_a_drill_finds_a_standby_whose_program_hangs_and_spares_its_connections(stage):
     cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
     programs = {host.name: host.start(sys.executable, "-m", "http.server", "81", log="http.log") for host in cluster.lan.nodes}

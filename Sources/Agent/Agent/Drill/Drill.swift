@@ -12,6 +12,8 @@ internal import Settings
 struct Drill: ClusterReading, Sendable {
   private struct Baseline {
     var open: Set<Endpoint> = []
+    /// These ports belong to the other VIPs of its group. They only have to accept connections.
+    var openInGroup: Set<Endpoint> = []
     var bad: Checks = Checks()
     var responses: [VIPPort: ProgramResponse] = [:]
     /// The drill cannot prove service at these.
@@ -38,9 +40,12 @@ struct Drill: ClusterReading, Sendable {
   let name: String
   let watch: TimeSpan
   let survey: HolderSurvey
+  /// The other VIPs of its group move with it. These are their surveys, by name.
+  let groupSurveys: [String: HolderSurvey]
 
   private var service: ServiceConfiguration? { plan.services.first { $0.name == name } }
   private var vip: VIPConfiguration? { plan.cluster.vips.first { $0.name == (service.map(\.vip) ?? name) } }
+  private var isHooked: Bool { vip.map { plan.cluster.vips.hooked.contains($0.name) } ?? false }
   private var status: VIPStatus? { vip.flatMap { vip in controls.view.elector?.vips.first { $0.name == vip.name } } }
   private var holder: NodeName? {
     service == nil ? status?.holder : agent.parts.first(offering: (any ServiceControl).self)?.leader(of: name)
@@ -56,10 +61,12 @@ struct Drill: ClusterReading, Sendable {
     }
     var baseline: Baseline = Baseline(bad: badChecks(of: origin))
     var found: DrillProbe.Result = DrillProbe.Result()
-    for attempt in 0..<Self.baselineAttempts where attempt < Self.lossLimit || baseline.open.isEmpty {
+    var isIncomplete: Bool { baseline.open.isEmpty || !groupSurveys.isEmpty && baseline.openInGroup.isEmpty }
+    for attempt in 0..<Self.baselineAttempts where attempt < Self.lossLimit || isIncomplete {
       if attempt >= Self.lossLimit { try? await Task.sleep(for: Self.interval) }
       found = await probe(origin)
       baseline.open.formUnion(found.open)
+      baseline.openInGroup.formUnion(await probeGroup(origin).open)
     }
     await addResponses(of: origin, to: &baseline)
     guard holder == origin else {
@@ -130,7 +137,7 @@ struct Drill: ClusterReading, Sendable {
 
   /// The VIP's hook may open the ports that a standby's rules drop. The trial also covers a hint that has not lasted yet.
   private func beginHookTrial(on member: NodeName) async {
-    guard let vip, plan.cluster.vips.hooked.contains(vip.name) else { return }
+    guard let vip, isHooked else { return }
     if member == plan.node {
       await agent.parts.first(offering: NetworkMonitor.self)?.beginHookTrial(of: vip.name)
     } else {
@@ -182,6 +189,7 @@ struct Drill: ClusterReading, Sendable {
     func failure(_ cause: String) -> APIDrill.Member { .init(member.text, .failed, cause) }
     func list(_ ends: Set<Endpoint>) -> String { ends.map(\.description).sorted().shortList }
     let began: Instant = Clock.monotonic
+    let expected: Set<Endpoint> = baseline.open.union(baseline.openInGroup)
     var (losses, silences): (Int, Int) = (0, 0)
     var awaited: [VIPPort] = Array(baseline.responses.keys)
     repeat {
@@ -194,12 +202,13 @@ struct Drill: ClusterReading, Sendable {
       }
       guard holder == member else { return failure("it did not keep \(name) (run afloat events there)") }
       var doubt: String? = await unconfirmedReach()
-      if doubt == nil, !baseline.open.isEmpty {
-        let found: DrillProbe.Result = await probe(member)
-        let missing: Set<Endpoint> = baseline.open.subtracting(found.open)
+      if doubt == nil, !expected.isEmpty {
+        var found: DrillProbe.Result = await probe(member)
+        if !baseline.openInGroup.isEmpty { found.add(await probeGroup(member)) }
+        let missing: Set<Endpoint> = expected.subtracting(found.open)
         let isLost: Bool =
           !missing.isDisjoint(with: found.dropped)
-          || vip?.onChange == nil && service == nil && !missing.isDisjoint(with: found.refused)
+          || !isHooked && service == nil && !missing.isDisjoint(with: found.refused)
         losses = isLost ? losses + 1 : 0
         if !missing.isEmpty {
           doubt =
@@ -211,7 +220,7 @@ struct Drill: ClusterReading, Sendable {
       if doubt == nil, !awaited.isEmpty {
         let found: [VIPPort: ProgramResponse] = await responses(of: member, at: awaited)
         awaited.removeAll { found[$0] == .served || found[$0] == baseline.responses[$0] }
-        silences = awaited.isEmpty || found.isEmpty || vip?.onChange != nil ? 0 : silences + 1
+        silences = awaited.isEmpty || found.isEmpty || isHooked ? 0 : silences + 1
         doubt = awaited.first.map {
           "its program \(found[$0] == .error ? "sends an error" : "does not respond") on \($0)"
         }
@@ -255,6 +264,14 @@ struct Drill: ClusterReading, Sendable {
   private func probe(_ holder: NodeName) async -> DrillProbe.Result {
     guard let vip else { return DrillProbe.Result() }
     return await DrillProbe(cluster: cluster, furtherPorts: survey.ports).ask(about: vip.name, besides: holder)
+  }
+
+  private func probeGroup(_ holder: NodeName) async -> DrillProbe.Result {
+    var all: DrillProbe.Result = DrillProbe.Result()
+    for (name, survey) in groupSurveys {
+      all.add(await DrillProbe(cluster: cluster, furtherPorts: survey.ports).ask(about: name, besides: holder))
+    }
+    return all
   }
 
   private func badChecks(of member: NodeName) -> Checks { vip.map { badChecks(of: member, for: $0.name) } ?? Checks() }

@@ -84,7 +84,13 @@ actor DrillController: AgentPart, ClusterReading {
       return APIDrill(name: name, error: "another drill is under way on \(peer)")
     }
     let survey: HolderSurvey = await HolderSurvey.ask(about: name, cluster)
-    return await Drill(cluster: cluster, agent: agent, name: name, watch: watch, survey: survey).run()
+    var others: [String: HolderSurvey] = [:]
+    for vip in plan.cluster.vips.moving(with: name) where vip.name != name {
+      others[vip.name] = await HolderSurvey.ask(about: vip.name, cluster)
+    }
+    let drill: Drill = Drill(
+      cluster: cluster, agent: agent, name: name, watch: watch, survey: survey, groupSurveys: others)
+    return await drill.run()
   }
 
   private func drill(_ request: APIDrillRequest, _ agent: any RunningAgent) async throws -> APIDrill {

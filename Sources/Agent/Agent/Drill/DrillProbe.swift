@@ -22,6 +22,12 @@ struct DrillProbe: ClusterReading {
     var dropped: [Endpoint] = []
 
     var isEmpty: Bool { open.isEmpty && refused.isEmpty && dropped.isEmpty }
+
+    mutating func add(_ other: Result) {
+      open += other.open
+      refused += other.refused
+      dropped += other.dropped
+    }
   }
 
   private static let timeout: TimeSpan = .milliseconds(400)
