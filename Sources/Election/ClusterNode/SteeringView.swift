@@ -1,6 +1,7 @@
 // The members to which a node passes a VIP's new connections. A seat is a member's slot, if that is below `seatCount`.
 
 import Election
+internal import Fitness
 import Membership
 import Primitives
 
@@ -20,7 +21,10 @@ extension NodeCore {
       let member = MemberIndex(seat)
       let (isSelf, told) = (member == selfIndex, candidacies[vip, member])
       guard isSelf || members.isAlive(member) && told.hasAddresses(vips[vip.value].addresses) else { continue }
-      if isSelf ? ineligibility(vip, now: now) == nil : told.mayBeNamed, !told.isBeaten {
+      // A returning member calls itself beaten only after it has heard a better one.
+      let lacksServers: Bool =
+        told.knownGrades.bad.contains(.pools) && candidacies[vip, selfIndex].knownGrades.beats(told.knownGrades)
+      if isSelf ? ineligibility(vip, now: now) == nil : told.mayBeNamed && !lacksServers, !told.isBeaten {
         view.ready |= 1 << UInt16(seat)
       }
       if member == holder { view.holder = 1 << UInt16(seat) }

@@ -190,6 +190,26 @@ def test_the_holder_of_an_ordinary_vip_loses_its_share_without_servers(steered: 
     lab.settle()
 
 
+@pytest.mark.parametrize("reaches_server", [False, True], ids=["server-down", "server-up"])
+def test_a_starting_member_without_reports_needs_a_server_for_its_share(steered: Make, reaches_server: bool) -> None:
+    lab = steered(members=2)
+    restart(lab, lab.configuration().replace('"none"', '"tcp"'))
+    lab.settle()
+    holder, agent = lab.holder(), lab.standbys()[0]
+    agent.stop()
+    drop(agent, "tcp sport 7076")
+    drop(holder, "tcp sport 7076")
+    if not reaches_server:
+        agent.host.run("ip", "route", "add", "unreachable", lab.lan["b1"].address)
+    agent.start()
+    state = "up" if reaches_server else "down"
+    wait_until(lambda: any(one["kind"] == f"server_{state}" for one in agent.query("events") or []), 20, "the first check")
+    # A starting member first waits up to 5 s for the changes that it has missed.
+    time.sleep(10)
+    assert members_of(lab.flows(40)) == (lab.names if reaches_server else {holder.name})
+    assert holder.holder() == holder.name
+
+
 def test_a_witness_drains(steered: Make) -> None:
     lab = steered(members=3)
     witness = lab.agents[2]

@@ -22,6 +22,10 @@ struct PoolGrader: Sendable {
   private var proven: Set<String> = []
   private var lostWhileAlone: Set<String> = []
   private var aloneUntil: Instant = Instant(nanoseconds: .min)
+  private var isAlone: Bool = false
+  private var hasHeardReport: Bool = false
+  /// The pools that have been down since this node's start, until another member's first report arrives.
+  private var neverReached: Set<String> = []
 
   /// A node whose VIPs all have `serve: all` counts as a standby, because their moves cost nothing.
   mutating func follow(_ pools: [PoolStatus], others: [ServingState], isStandby: Bool, isAlone: Bool, now: Instant) {
@@ -38,6 +42,9 @@ struct PoolGrader: Sendable {
     proven = proven.subtracting(isStandby ? deadNames : []).union(live).intersection(everLive)
     if isAlone { aloneUntil = now + Self.checkLag }
     lostWhileAlone = (now < aloneUntil ? deadNames : lostWhileAlone.intersection(deadNames)).intersection(liveElsewhere)
+    self.isAlone = isAlone
+    hasHeardReport = hasHeardReport || !others.isEmpty
+    neverReached = hasHeardReport ? [] : deadNames.subtracting(everLive)
   }
 
   /// See `ServingState.gap`. `shared` has the pools whose servers are the same machines for every member.
@@ -49,6 +56,14 @@ struct PoolGrader: Sendable {
     _ vip: VIPConfiguration, isHeld: Bool, _ plan: ClusterPlan, shared: () -> Set<String>, now: Instant,
     into facts: inout CheckFacts
   ) {
+    // Heartbeats arrive before the first report, and would bring this node a share that it cannot serve.
+    // A holder that hears others waits for the report, because their servers may be down too.
+    if vip.servers == .all, !neverReached.isEmpty, !isHeld || isAlone,
+      plan.cluster.members.contains(where: { $0.role == .voter && $0.name != plan.node }),
+      let pool: String = neverReached.intersection(Self.pools(at: vip, plan)).min()
+    {
+      return facts.faults[.pools] = Self.cause(pool)
+    }
     var lacking: Set<String> = liveElsewhere.subtracting(live)
     if !lacking.isEmpty { lacking = lacking.intersection(Self.pools(at: vip, plan)).intersection(shared()) }
     guard !lacking.isEmpty else { return facts.good.formUnion(.pools) }
