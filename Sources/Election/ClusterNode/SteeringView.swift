@@ -21,14 +21,18 @@ extension NodeCore {
       let member = MemberIndex(seat)
       let (isSelf, told) = (member == selfIndex, candidacies[vip, member])
       guard isSelf || members.isAlive(member) && told.hasAddresses(vips[vip.value].addresses) else { continue }
-      // A returning member calls itself beaten only after it has heard a better one.
-      let lacksServers: Bool =
-        told.knownGrades.bad.contains(.pools) && candidacies[vip, selfIndex].knownGrades.beats(told.knownGrades)
-      if isSelf ? ineligibility(vip, now: now) == nil : told.mayBeNamed && !lacksServers, !told.isBeaten {
+      if isSelf ? ineligibility(vip, now: now) == nil : told.mayBeNamed && !lacksServers(told, vip), !told.isBeaten {
         view.ready |= 1 << UInt16(seat)
       }
       if member == holder { view.holder = 1 << UInt16(seat) }
     }
     return view
+  }
+
+  /// A returning member calls itself beaten only after it has heard a better one.
+  private func lacksServers(_ told: Candidacy, _ vip: VIPIndex) -> Bool {
+    let own: Candidacy = candidacies[vip, selfIndex]
+    return told.knownGrades.bad.contains(.pools) && own.knownGrades.good.contains(.pools)
+      && own.beats(told.knownGrades, isEligible: told.eligible, ignoring: Checks())
   }
 }
