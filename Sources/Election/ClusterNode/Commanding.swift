@@ -49,6 +49,10 @@ extension NodeCore {
       if lacksAddress { yieldIfCutOff(vip, cause: .becameIneligible(selfIndex), now: now, effects: &effects) }
       if keepsWithoutCarrier(vip.value) { drop(vip, cause: .noCarrier, now: now, effects: &effects) }
       noteAnswer(for: vip, now: now)
+    case .announcedElsewhere(let vip):
+      guard vips[vip.value].claim.contestedSince != nil else { break }
+      vips[vip.value].claim.defendSoon(now: now)
+      step(vip, now: now, effects: &effects)
     case .disputed(let vip, let member):
       guard member != selfIndex, members[member].isConfigured else { break }
       yieldIfCutOff(vip, cause: .yieldedUnheard(member), now: now, effects: &effects)

@@ -149,6 +149,8 @@ package enum Command: Hashable, Sendable {
   case hardwareAddressChanged(VIPIndex)
   /// Another machine answers ARP or neighbour discovery for a VIP that this node does not hold.
   case answeredElsewhere(VIPIndex)
+  /// Another machine has announced a VIP that this node holds.
+  case announcedElsewhere(VIPIndex)
   /// That member's machine keeps answering for a VIP that this node holds.
   case disputed(VIPIndex, by: MemberIndex)
   /// The answer to one `Effect.acquire`; each gets exactly one, in order.

@@ -199,6 +199,8 @@ package enum ElectionLimits {
   package static let deafRivalGrace: TimeSpan = .seconds(5)
   /// The time between a holder's announcements during `deafRivalGrace`. It is shorter than TCP's first retransmission timeout.
   package static let defenceInterval: TimeSpan = .milliseconds(50)
+  /// Such a holder also responds to each announcement of its rival. It waits this long, so that its own packets come last.
+  package static let defenceDelay: TimeSpan = .milliseconds(1)
   /// The longest that the word of somebody who does not hear this node counts.
   package static let longestUnheard = TimeSpan.seconds(5)
   /// How long a node stays ineligible for a VIP whose address the system refused for the first time. Each further refusal

@@ -87,6 +87,9 @@ package struct VIPClaim: Sendable {
 
   package init() {}
 
+  /// A rival has drawn the clients, and would reset their connections as soon as it receives packets again.
+  package mutating func defendSoon(now: Instant) { defendsAt = min(defendsAt, now + ElectionLimits.defenceDelay) }
+
   /// Nobody holds it from now on, because of `cause`. Keeps an earlier vacancy.
   package mutating func vacate(cause: TransitionCause, now: Instant) {
     guard vacantSince == nil else { return }

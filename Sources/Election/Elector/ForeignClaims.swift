@@ -26,6 +26,7 @@ struct ForeignClaims: Sendable {
   private(set) var claimant = MACAddress(0)
   /// The member that it is, if it is one.
   var member: MemberIndex?
+  var notices: ClaimNotices = ClaimNotices()
   private(set) var seenAt: Instant?
   private var defendedAt: Instant?
   private var probedAt: Instant?

@@ -88,7 +88,7 @@ final class Hands: @unchecked Sendable {
   /// The connections that planned handovers have reset.
   var resetCount: Int = 0
   private var deferredVIPs: Set<String> = []
-  private var backlog: [NodeOrder] = []
+  private(set) var backlog: [NodeOrder] = []
   private var agentIsThere = true
   var hasCarrier: Bool
   /// What the node knows of the carriers of the VIPs' own interfaces; nil where that is not certain.

@@ -137,6 +137,7 @@ extension Hands {
   /// unsolicited neighbour advertisement.
   func announce(_ vip: VIPIndex) {
     guard let addresses = held[vip.value] else { return }
+    claims[vip.value].notices.noteOwnAnnouncement()
     for address in addresses where names.vips[vip.value]?.announcement != .bgp {
       guard let link = interfaces.links.first(where: { $0.index == address.interface }), link.hardwareAddress != 0
       else {

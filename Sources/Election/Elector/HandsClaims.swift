@@ -128,6 +128,8 @@ extension Hands {
       if !isKnown, let twinFault { reporter.event(.warning, subject: plan.configuration.node.text, cause: twinFault) }
     }
     guard let slot else { return noteHolder(claim, interface: interface, now: now) }
+    // Notices must not crowd other commands out of the backlog.
+    if backlog.isEmpty, claims[slot].notices.take(now: now) { tellNode(.command(.announcedElsewhere(VIPIndex(slot)))) }
     guard let since = acquiringSince[slot], now >= since + ForeignClaims.grace else { return }
     // A node without its address has an empty neighbour cache, and cannot tell whether the claimant is a member.
     guard hasCarrier, !(isCutOff && lacksAddresses) else {

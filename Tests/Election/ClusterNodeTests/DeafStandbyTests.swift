@@ -35,6 +35,19 @@ private let web: VIPIndex = VIPIndex(0)
     #expect(bench.holders() == [1] && lastAnnouncer(bench) == 1 && bench.acquisitions().map(\.node) == [0])
   }
 
+  @Test(arguments: [true, false])
+  func `responds to another machine's announcement only while it has a rival`(hasRival: Bool) {
+    var bench: Bench = cluster(count: 2)
+    if hasRival { bench.cut = [[1, 0]] }
+    bench.run(.milliseconds(1_500))
+    for _ in 0..<5 {
+      bench.clear()
+      bench.command(1, .announcedElsewhere(web))
+      bench.run(.milliseconds(2))
+      #expect(lastAnnouncer(bench) == (hasRival ? 1 : nil))
+    }
+  }
+
   @Test func `loses no client to a standby that hears a third member first`() {
     var bench: Bench = cluster(count: 3)
     bench.cut = [[1, 0], [2, 0]]

@@ -205,6 +205,20 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
     #expect(ends == [false, true, false])
   }
 
+  @Test func `a claim after the holder's announcement needs a new notice, up to a limit`() {
+    let start = Instant(nanoseconds: 1_000_000_000)
+    var notices = ClaimNotices()
+    let together = [0, 500].map { notices.take(now: start + .microseconds($0)) }
+    #expect(together == [true, false])
+    let answered = (0..<ClaimNotices.maximumCount).map { _ in
+      notices.noteOwnAnnouncement()
+      return notices.take(now: start + .microseconds(600))
+    }
+    #expect(answered == [true, true, true, true, true, false])
+    let later = notices.take(now: start + ElectionLimits.defenceInterval)
+    #expect(later)
+  }
+
   @Test("a VIP of IPv6 gets no route of its own where the interface's own address makes it already")
   func prefixRoutes() {
     let interfaces = Interfaces([link(2, "eth0")])
