@@ -24,9 +24,9 @@ struct DrillProbe: ClusterReading {
     var isEmpty: Bool { open.isEmpty && refused.isEmpty && dropped.isEmpty }
 
     mutating func add(_ other: Result) {
-      open += other.open
-      refused += other.refused
-      dropped += other.dropped
+      self.open += other.open
+      self.refused += other.refused
+      self.dropped += other.dropped
     }
   }
 
