@@ -185,7 +185,8 @@ struct HeartbeatLoop: ~Copyable {
       gate.assign(node, plan)
       revisionOwed = revision ?? revisionOwed
     }
-    statusDueAt = now
+    // A status report would delay the holder's response, and any machine on the network can cause this notice.
+    if case .command(.announcedElsewhere) = order {} else { statusDueAt = now }
     carryOut(now: now)
   }
 
