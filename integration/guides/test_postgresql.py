@@ -90,7 +90,9 @@ def test_pools_and_daily_work_with_three_databases(world, guide):
     n1, n2, n3 = system.members
     client = world.client
     system.start()
-    assert system.wait_until_ok() is n1
+    # Any of three empty databases can lead first.
+    if system.wait_until_ok() is not n1:
+        shell(n1, "afloat move db n1")
 
     def expect_leader(leader, number):
         assert system.wait_until_ok() is leader
