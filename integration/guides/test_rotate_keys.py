@@ -60,5 +60,6 @@ def test_the_guide_for_keys(world, guide):
         wait_until(lambda: "web-1" not in guide.run("--state old_key", n1), 60, "the server's new key", every=0.5)
         for member in members:
             guide.set("key: file:new.key", member, under="cluster")
-            guide.run("afloat reload", member)
+            wait_until(lambda one=member: "keys changed" in guide.run("afloat reload", one, status=(0, 2)), 5,
+                       f"the new key alone on {member.name}", every=0.3)
         settle(*members, server)
