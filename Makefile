@@ -17,7 +17,7 @@ AREAS = $(call given,AREA,--area)
 argument = '$(subst ','\'',$(if $(filter command line,$(origin $(1))),$($(1)),$(2)))'
 KEY_AND_OUTPUT = $(call argument,KEY) $(call argument,OUTPUT,.build/repository)
 # The demos share the build of `make test`, unless the release build is newer. The optimiser would take most of a first run.
-DEMO_BUILD := $(shell [ $(RELEASE)/afloat -nt $(QUICK)/afloat ] 2> /dev/null && echo programs || echo quick)
+DEMO_BUILD := $(if $(filter $(RELEASE)/afloat,$(firstword $(shell ls -t $(RELEASE)/afloat $(QUICK)/afloat 2> /dev/null))),programs,quick)
 DEMO = AFLOAT_BIN='$(CURDIR)/$(if $(filter quick,$(DEMO_BUILD)),$(QUICK),$(RELEASE))' $(PYTHON)
 export SWIFT
 
@@ -50,10 +50,10 @@ check: packages-for-test-all  ## unit and integration tests of the areas that ch
 areas: packages-for-runner  ## list the areas
 	@$(RUN) areas
 
-test: packages-for-test  ## the quick run, without the optimiser: unit tests, short simulations, the main promises end to end
-	@$(RUN) test $(AREAS) -- $(ARGS)
+test: packages-for-test  ## unit tests, simulations and the main promises end to end, on the quick build or with BUILD=release
+	@$(RUN) test $(AREAS) $(call given,BUILD,--build) -- $(ARGS)
 
-test-all: packages-for-test-all  ## all areas without their slow tests, or AREA= with them, on the release build; WITHOUT=unit
+test-all: packages-for-test-all  ## all areas without their slow tests, or AREA= with them, on the release build; WITHOUT=test
 	@$(RUN) test-all $(AREAS) $(call given,WITHOUT,--without) -- $(ARGS)
 
 costs:  ## make the times of the last whole `make test` and `make test-all` the ones by which jobs are scheduled
@@ -102,8 +102,8 @@ demo: packages-for-demo demo-build  ## three nodes, three backends, one client, 
 demo-sites: packages-for-demo-sites demo-build  ## two sites and real resolvers: one site is killed, and clients find the other
 	@$(DEMO) cluster/lab/demo_sites.py
 
-test-upgrade: packages-for-demo build  ## a rolling upgrade from an older commit and back, under load: OLD=c00399a
-	@$(SCRIPT) integration/release/upgrade/rolling.py $(or $(OLD),c00399a)
+test-upgrade: packages-for-demo build  ## a rolling upgrade from an older commit and back, under load: OLD=b983acc1
+	@$(SCRIPT) integration/release/upgrade/rolling.py $(or $(OLD),b983acc1)
 
 bench: bench-http bench-compression  ## the balancer: CPU per request, memory, health checks, reloads and kills under load; about 40 minutes
 	@$(SCRIPT) integration/benchmarks/bench_http.py --rounds 5 --seconds 1 --threads 2 --scenario plain features 16k

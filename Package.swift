@@ -86,8 +86,10 @@ func program(_ name: String, _ dependencies: [Target.Dependency], linking option
   return .executableTarget(name: name, dependencies: dependencies, swiftSettings: swift, linkerSettings: [lean])
 }
 
-func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-  .testTarget(name: name, dependencies: dependencies, swiftSettings: swift)
+/// `wrapping` names C functions that the tests replace, in all targets of unit tests.
+func tests(_ name: String, _ dependencies: [Target.Dependency], wrapping functions: [String] = []) -> Target {
+  let flags = functions.map { LinkerSetting.unsafeFlags(["-Xlinker", "--wrap=\($0)"]) }
+  return .testTarget(name: name, dependencies: dependencies, swiftSettings: swift, linkerSettings: flags)
 }
 
 /// The modules of one directory below Sources, and their tests in the same directory below Tests.
@@ -500,6 +502,13 @@ let targets: [[Target]] = [
       program("afloat-balancer", ["Balancer"], linking: ["--icf=all"]),
       program("afloat-sim", ["Simulator", "Cloud", "ClusterNode", "FirewallRules", "Services", "Primitives"]),
       tests("TidyTests", []),
+      tests(
+        "FuzzTests",
+        [
+          "AgentKit", "BGP", "CCurl", "Cache", "Cloud", "CloudClient", "Compression", "Control", "DNS", "DNSClient", "HTTP1",
+          "HTTP2", "Intents", "Migration", "Paths", "Primitives", "ProxyProtocol", "Routing", "RuntimeAPI", "Sites", "TLS",
+          "Templates", "WebAPI", "Wire", "Zone", "ZoneFeature",
+        ], wrapping: ["open", "close", "perform", "reports_connection", "date"].map { "afloat_curl_\($0)" }),
       tests("SimulatorTests", ["Simulator", "ClusterNode", "Fitness", "Services", "Primitives"]),
     ]),
   [

@@ -19,7 +19,7 @@ from runner.jobs import Job, Load
 from runner.progress import Progress
 
 # Seconds for each fuzzer.
-SHORT_FUZZING, LONG_FUZZING = 10, 120
+FUZZING = 120
 # The commands whose jobs have rows in the table of costs.
 MEASURED = ("test", "test-all")
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -36,9 +36,10 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("command", choices=["areas", "check", "test", "test-all", "unit", "integration", "simulation", "fuzz", "prove"])
     parser.add_argument("--area", default="", help="names of areas, with commas between them")
     parser.add_argument("--base", default="", help="check: the commit from which changes count")
-    parser.add_argument("--without", choices=["unit"], help="test-all: leave out the unit tests, which `test` has run")
+    parser.add_argument("--without", choices=["test"], help="test-all: leave out the tests that `test --build release` has run")
+    parser.add_argument("--build", choices=["quick", "release"], default="quick", help="test: the build to test")
     parser.add_argument("--seeds", type=positive, help="simulation: histories of each kind")
-    parser.add_argument("--seconds", type=positive, default=LONG_FUZZING, help="fuzz: seconds for each fuzzer")
+    parser.add_argument("--seconds", type=positive, default=FUZZING, help="fuzz: seconds for each fuzzer")
     # Everything after `--` is for pytest.
     split = words.index("--") if "--" in words else len(words)
     return parser.parse_args(words[:split], argparse.Namespace(pytest=words[split + 1:]))
@@ -73,15 +74,16 @@ def skips_slow_tests(options: argparse.Namespace) -> bool:
 def integration_jobs(options: argparse.Namespace, chosen: Sequence[Area], build: plan.Build) -> list[Job]:
     """With arguments for pytest, one run of it takes all files and shows its output."""
     if not options.pytest:
-        return plan.integration_jobs(chosen, build, "not slow" if skips_slow_tests(options) else "")
+        return plan.integration_jobs(chosen, build, "not slow" if skips_slow_tests(options) else "", has_promises=not options.without)
     is_narrowed = options.area or options.command == "check"
     files = sorted({file for area in chosen for file in area.test_files()}) if is_narrowed else []
     return [replace(plan.pytest_job("integration", [*options.pytest, *files], Load.ALONE, build), is_shown=True, limit=180 * plan.MINUTE)]
 
 
-def promise_jobs(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
+def promise_jobs(options: argparse.Namespace, chosen: Sequence[Area], build: plan.Build) -> list[Job]:
     """Arguments for pytest may leave an area without a test."""
-    return [replace(job, command=[*job.command, *options.pytest], may_be_empty=bool(options.pytest)) for job in plan.promise_jobs(chosen)]
+    return [replace(job, command=[*job.command, *options.pytest], may_be_empty=bool(options.pytest))
+            for job in plan.promise_jobs(chosen, build)]
 
 
 def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
@@ -91,11 +93,11 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
             build = plan.QUICK if any(area.machines for area in chosen) else plan.DEBUG
             return plan.unit_jobs(chosen, build) + integration_jobs(options, chosen, build)
         case "test":
-            return plan.unit_jobs(chosen, plan.QUICK) + plan.simulation_jobs(chosen, plan.QUICK) + promise_jobs(options, chosen)
+            build = plan.RELEASE if options.build == plan.RELEASE.name else plan.QUICK
+            return plan.unit_jobs(chosen, build) + plan.simulation_jobs(chosen, build) + promise_jobs(options, chosen, build)
         case "test-all":
-            unit = [] if options.without else plan.unit_jobs(chosen, plan.RELEASE)
-            return (unit + plan.fuzz_jobs(chosen, SHORT_FUZZING) + plan.simulation_jobs(chosen, plan.RELEASE)
-                    + integration_jobs(options, chosen, plan.RELEASE))
+            first = [] if options.without else plan.unit_jobs(chosen, plan.RELEASE) + plan.simulation_jobs(chosen, plan.RELEASE)
+            return first + integration_jobs(options, chosen, plan.RELEASE)
         case "unit":
             return plan.unit_jobs(chosen, plan.DEBUG)
         case "integration":
@@ -106,7 +108,7 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
             return plan.fuzz_jobs(chosen, options.seconds)
         case _:
             slow = Area("slow", "the files with slow tests", tests=[file.removeprefix("integration/") for file in areas.slow_tests(chosen)])
-            return plan.fuzz_jobs(chosen, LONG_FUZZING) + plan.proof_jobs(chosen) + plan.integration_jobs([slow], plan.RELEASE, "slow")
+            return plan.fuzz_jobs(chosen, FUZZING) + plan.proof_jobs(chosen) + plan.integration_jobs([slow], plan.RELEASE, "slow")
 
 
 def choose(options: argparse.Namespace, known: Sequence[Area]) -> list[Area]:
@@ -154,13 +156,14 @@ def main(words: Sequence[str]) -> int:
     runs_whole_areas = options.command in ("check", "test", "test-all", "integration") and not options.pytest
     outcomes = run(jobs, observe=Progress(jobs) if runs_whole_areas else None)
     if options.command in MEASURED and not options.area and not options.pytest:
-        names = {job.name for command in MEASURED for job in plan.with_builds(jobs_of(parse([command]), known))}
+        commands = (*MEASURED, "test --build release")
+        names = {job.name for command in commands for job in plan.with_builds(jobs_of(parse(command.split()), known))}
         costs.write(RESULTS / costs.TABLE.name, outcomes, names)
     # Arguments such as -x may have kept other tests from running, which a second try would hide.
     flaky = [] if options.pytest else second_try.repeat_failures(outcomes, run)
     report.print_times(outcomes)
     if options.command == "test":
-        print("This was the quick run. `make test-all` runs all tests and the fuzzers, on the release build.")
+        print("These were the main promises. `make test-all` runs all integration tests, on the release build.")
     elif runs_whole_areas:
         report.print_left_out(areas.left_to_proofs(chosen) | (areas.slow_tests(chosen) if skips_slow_tests(options) else {}))
     return report.print_verdict(outcomes, flaky)

@@ -36,7 +36,7 @@ class Area:
 
     def unit_targets(self) -> list[str]:
         own = [f"{module}Tests" for module in self.modules if f"{module}Tests" in targets("Tests")]
-        return [*own, *self.unit]
+        return [*own, *self.unit, *(["FuzzTests"] if self.fuzzers else [])]
 
     def test_files(self) -> list[str]:
         """Its files of integration tests, as paths from the root, without the long ones."""

@@ -99,7 +99,7 @@ def repetition(job: Job, test: str, number: int) -> Job:
     return replace(pytest_job(f"second try {number}", [test], Load.ALONE, RELEASE), needs=(), environment=job.environment)
 
 
-def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "") -> list[Job]:
+def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "", has_promises: bool = True) -> list[Job]:
     """A job for each file, and another for its tests with each mark of MARKED_LOADS.
 
     `marks` is an expression of pytest that narrows the choice.
@@ -107,10 +107,12 @@ def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "") -> li
     narrowed = f" and {marks}" if marks else ""
     unmarked = " and ".join(f"not {mark}" for mark in MARKED_LOADS)
     on_machines = {file for area in areas if area.machines for file in area.test_files()}
+    left_out = [] if has_promises else [f"integration/{test}" for area in areas for test in area.promises]
     jobs = []
     for file in _once(file for area in areas for file in area.test_files()):
         name, text = file.removeprefix("integration/"), (ROOT / file).read_text()
-        own = [pytest_job(name, ["-m", unmarked + narrowed, file], Load.SHARED, build)]
+        deselected = [f"--deselect={test}" for test in left_out if test.startswith(f"{file}::")]
+        own = [pytest_job(name, ["-m", unmarked + narrowed, *deselected, file], Load.SHARED, build)]
         own += [pytest_job(f"{name} ({mark})", ["-m", mark + narrowed, file], load, build)
                 for mark, load in MARKED_LOADS.items() if f"pytest.mark.{mark}" in text]
         needs = [job.name for job in machine_preparations(build)] if file in on_machines else []
@@ -118,12 +120,12 @@ def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "") -> li
     return jobs
 
 
-def promise_jobs(areas: Sequence[Area]) -> list[Job]:
-    """A job for the main promises of each area, on the quick build."""
+def promise_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
+    """A job for the main promises of each area."""
     jobs = []
     for area in (area for area in areas if area.promises):
-        job = pytest_job(QUICK.own(area.name), [f"integration/{test}" for test in area.promises], Load.SHARED, QUICK)
-        preparations = machine_preparations(QUICK) if area.machines else []
+        job = pytest_job(build.own(area.name), [f"integration/{test}" for test in area.promises], Load.SHARED, build)
+        preparations = machine_preparations(build) if area.machines else []
         jobs.append(replace(job, needs=[*job.needs, *(one.name for one in preparations)]))
     return jobs
 

@@ -79,18 +79,20 @@ def builds_of(words):
 
 
 @pytest.mark.parametrize("words,build", [
-    ("test", "quick"), ("test-all", "release"), ("check --area tls", "debug"), ("check --area postgresql,tls", "quick"),
+    ("test", "quick"), ("test --build release", "release"), ("test-all", "release"),
+    ("check --area tls", "debug"), ("check --area postgresql,tls", "quick"),
 ])
 def test_a_run_makes_one_build(words, build):
     assert builds_of(words) == [build]
 
 
-def test_continuous_integration_runs_every_unit_test_once_and_loses_no_job():
-    whole, quick, rest = jobs_of("test-all"), jobs_of("test"), jobs_of("test-all --without unit")
-    assert set(whole) - set(rest) == {"unit build", "unit", "unit-timed"}
-    for name in ("unit", "unit-timed"):
-        choices = [job.command[job.command.index("--filter") + 1] for job in (whole[name], quick[f"quick {name}"])]
-        assert choices[0] == choices[1]
+def test_continuous_integration_runs_every_test_once():
+    whole, first, rest = jobs_of("test-all"), jobs_of("test --build release"), jobs_of("test-all --without test")
+    assert not any(rest[name].is_test for name in set(first) & set(rest))
+    assert all(first[name].command == job.command for name, job in whole.items() if name not in rest)
+    promised = sorted(word for name, job in first.items() if name not in whole for word in job.command if "::" in word)
+    added = sorted(word for name, job in rest.items() for word in job.command if word not in whole[name].command)
+    assert promised and added == [f"--deselect={test}" for test in promised]
 
 
 def test_every_promise_is_a_test_of_its_area_that_may_run_beside_others():
@@ -98,7 +100,8 @@ def test_every_promise_is_a_test_of_its_area_that_may_run_beside_others():
     assert promises
     for area, file, name in promises:
         assert f"integration/{file}" in area.test_files()
-        (test,) = (node for node in ast.parse((ROOT / "integration" / file).read_text()).body if getattr(node, "name", "") == name)
+        # pytest deselects by the start of a name.
+        (test,) = (node for node in ast.parse((ROOT / "integration" / file).read_text()).body if getattr(node, "name", "").startswith(name))
         assert [mark for mark in map(ast.unparse, test.decorator_list) if not mark.startswith("pytest.mark.parametrize")] == []
 
 

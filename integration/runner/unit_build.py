@@ -74,7 +74,10 @@ def link(modules: Sequence[Module], build: Path) -> None:
     objects = sorted({line for file in lists for line in file.read_text().splitlines() if not left_out.search(line)})
     (output / "objects").write_text("\n".join(objects))
     (output / "main.swift").write_text(MAIN)
-    libraries = sorted(set(re.findall(r'"(-l[^"]+)"', (build.parent / "release.yaml").read_text())))
+    plan = (build.parent / "release.yaml").read_text()
+    libraries = sorted(set(re.findall(r'"(-l[^"]+)"', plan)))
+    if any(module.name == "FuzzTests" for module in modules):
+        libraries += [word for flag in sorted(set(re.findall(r'"(--wrap=\w+)"', plan))) for word in ("-Xlinker", flag)]
     static = json.loads(subprocess.check_output(["swiftc", "-print-target-info", "-static-stdlib"]))["paths"]["runtimeLibraryPaths"]
     subprocess.run(["swiftc", output / "main.swift", f"@{output / 'objects'}", *(module.object for module in modules),
                     *(f"-L{path}" for path in static), *libraries, "-o", program(build)], check=True)

@@ -72,7 +72,7 @@ package struct ChannelFrameDecoder: Sendable {
     return (try? MessageCoding.decode(ChannelMessage.self, from: value)) ?? .other(value)
   }
 
-  mutating func nextBody(limit: Int) throws(ChannelFault) -> ArraySlice<UInt8>? {
+  package mutating func nextBody(limit: Int) throws(ChannelFault) -> ArraySlice<UInt8>? {
     guard buffer.count - offset >= ChannelFrame.headerByteCount else { return nil }
     let count = buffer[offset..<(offset + 4)].reduce(0) { $0 << 8 | Int($1) }
     guard (1...limit).contains(count) else { throw .frameLength(count) }

@@ -2,8 +2,8 @@
 
 internal import Control
 
-struct ProviderJob: Codable, Sendable {
-  enum Work: Codable {
+package struct ProviderJob: Codable, Sendable {
+  package enum Work: Codable, Sendable {
     case round(ZoneRound)
     case text(ChallengeRecord, isAdded: Bool)
     /// Asks whether a change has reached all name servers of Route 53.
@@ -12,9 +12,13 @@ struct ProviderJob: Codable, Sendable {
 
   var access: ProviderAccess
   var work: Work
-  var wantsServers = false
+  var wantsServers: Bool
 
-  func perform(_ report: inout ZoneReport) throws {
+  package init(access: ProviderAccess, work: Work, wantsServers: Bool = false) {
+    (self.access, self.work, self.wantsServers) = (access, work, wantsServers)
+  }
+
+  package func perform(_ report: inout ZoneReport) throws {
     let session = try ProviderSession(access)
     defer { report.calls = session.calls }
     let api: any ProviderAPI =

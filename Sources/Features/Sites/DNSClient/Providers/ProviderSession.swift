@@ -8,7 +8,7 @@ package import WebAPI
 /// A provider with the secret from its file.
 package struct ProviderAccess: Codable, Sendable {
   var provider: DNSProvider
-  var token: String?
+  package var token: String?
   package var keys: AWSCredentials?
 
   /// `section` is the place of the provider's keys, such as `dns.update`.

@@ -1,13 +1,12 @@
 // Fuzzes the clients of clouds and DNS providers through whole jobs: no response traps them, keeps them paging, or garbles a log.
-// The first byte chooses the provider, and the second the job. Offline.c serves the rest as responses.
+// The first byte chooses the provider, and the second the job. OfflineCurl.swift serves the rest as responses.
 
 internal import Cloud
 internal import CloudClient
 internal import Control
+internal import DNSClient
 internal import Primitives
 internal import WebAPI
-
-@_silgen_name("offline_load") private func loadResponses(_ bytes: UnsafePointer<UInt8>, _ count: Int)
 
 private let nowhere = "http://provider.invalid"
 private let keys = try! AWSCredentials(file: Array("aws_access_key_id=i\naws_secret_access_key=SECRET".utf8), path: "")
@@ -65,10 +64,10 @@ private func fuzzCredentials(file: [UInt8]) {
   check((try? SecretFile.token(in: file, path: "")) ?? "")
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_providers")
 public func fuzzProviders(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   guard size >= 2 else { return 0 }
-  loadResponses(data + 2, size - 2)
+  offlineResponses = UnsafeBufferPointer(start: data, count: size).dropFirst(2)
   let job = Int(data[1] % 4)
   switch data[0] % 8 {
   case 0: fuzzCloud(.aws, .publicIP, job: job)

@@ -20,7 +20,7 @@ private func fuzzSideMessages(_ bytes: ArraySlice<UInt8>) {
   precondition((reply?.bytes.count ?? 0) <= bytes.count)
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_sites")
 public func fuzzSiteLink(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   fuzzSideMessages(Array(UnsafeBufferPointer(start: data, count: size))[...])
   guard let message = SiteMessage(Array(UnsafeBufferPointer(start: data, count: size))[...]) else { return 0 }

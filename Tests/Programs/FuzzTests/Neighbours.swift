@@ -2,10 +2,11 @@
 // limit, a source address and an ICMPv6 message. The same bytes are also read as the response to a direct server's probe, and as a
 // client's TCP segment.
 
+internal import Paths
 internal import Primitives
 internal import Wire
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_neighbours")
 public func fuzzNeighbours(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   guard size >= 1 else { return 0 }
   let bytes = UnsafeRawBufferPointer(start: data + 1, count: size - 1)

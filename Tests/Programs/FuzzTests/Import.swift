@@ -2,7 +2,7 @@
 
 import Migration
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_import")
 public func fuzzImport(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let texts = UnsafeBufferPointer(start: data, count: size).split(separator: 0, maxSplits: 1)
     .map { String(decoding: $0, as: UTF8.self) }

@@ -36,7 +36,7 @@ func readBody(_ data: UnsafePointer<UInt8>, _ count: Int, first: Int, output: Ch
   return (false, consumed, forwarded, payload)
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_chunked")
 public func fuzzChunkedBody(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   if size < 2 { return 0 }
   let output: ChunkedOutput = data[0] & 1 == 0 ? .chunked : .content

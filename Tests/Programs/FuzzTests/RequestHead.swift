@@ -5,7 +5,7 @@
 import HTTP1
 import Primitives
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_request")
 public func fuzzRequestHead(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   if size < 1 { return 0 }
   let control = data[0]

@@ -13,7 +13,7 @@ private let table: ZoneTable = {
   return table
 }()
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_dns")
 public func fuzzQuery(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let now = Instant(nanoseconds: 0)
   for way in [Response.Way.datagram, .truncated, .stream] {

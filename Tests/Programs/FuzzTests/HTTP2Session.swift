@@ -26,7 +26,7 @@ private func check(_ text: [UInt8], isRequest: Bool) {
   require(text.count <= end, "bytes came behind a whole request")
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_http2")
 public func fuzzSession(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   guard size > 2 else { return 0 }
   let (isServer, step, mode) = (data[0] & 1 == 0, 1 + Int(data[1]), data[0] >> 1)

@@ -2,7 +2,7 @@
 
 import TLS
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_hello")
 public func fuzzClientHello(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let result = ClientHello(UnsafeBufferPointer(start: data, count: size))
   for count in [size / 2, max(0, size - 1)] {

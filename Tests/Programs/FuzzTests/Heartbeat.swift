@@ -19,7 +19,7 @@ func word(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> UInt64 {
   UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_heartbeat")
 public func fuzzHeartbeat(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let bytes = UnsafeRawBufferPointer(start: data, count: size)
   _ = DatagramLayout.claimedSender(bytes)

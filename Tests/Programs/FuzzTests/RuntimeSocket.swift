@@ -17,7 +17,7 @@ private func steps(_ bytes: ArraySlice<UInt8>, pieceSize: Int, level: RuntimeSes
   return steps
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_socket")
 public func fuzzRuntimeSocket(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let bytes = Array(UnsafeBufferPointer(start: data, count: size)).dropFirst()
   if bytes.isEmpty { return 0 }

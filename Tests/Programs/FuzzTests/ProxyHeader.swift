@@ -5,7 +5,7 @@ import HTTP1
 import Primitives
 import ProxyProtocol
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_proxy")
 public func fuzzProxyHeader(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let bytes = UnsafeMutablePointer<UInt8>.allocate(capacity: max(1, size))
   defer { bytes.deallocate() }

@@ -7,7 +7,7 @@ import Primitives
 import Routing
 import Templates
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_web")
 public func fuzzWebLayers(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   for type in [Routing.Text("text/html"), Routing.Text("text/css")] {
     let links: [String] = PageLinks.find(in: Routing.Text(start: data, count: size), type: type)

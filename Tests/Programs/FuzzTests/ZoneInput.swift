@@ -1,17 +1,25 @@
 // Fuzzes the bytes that strangers and servers send to the core: identities, tokens and frames. Each identity has one spelling,
 // frames do not depend on how the stream is cut, and no message changes the record of another server.
 
-package import Control
+internal import Intents
 internal import Primitives
 internal import Zone
 
-/// The frame decoder names this type. Servers never send it, and the real one would bring the whole agent into the build.
-package enum ChannelMessage: Codable {
-  case other(MessageValue)
+#if canImport(AgentKit)
+  internal import AgentKit
+  internal import Control
+  @testable import ZoneFeature
+#else
+  package import Control
 
-  package init(from decoder: any Decoder) throws { throw CancellationError() }
-  package func encode(to encoder: any Encoder) {}
-}
+  /// The frame decoder names this type. Servers never send it, and the real one would bring the whole agent into a search's build.
+  package enum ChannelMessage: Codable {
+    case other(MessageValue)
+
+    package init(from decoder: any Decoder) throws { throw CancellationError() }
+    package func encode(to encoder: any Encoder) {}
+  }
+#endif
 
 private func bodies(of reads: [ArraySlice<UInt8>]) -> [ArraySlice<UInt8>] {
   var decoder = ChannelFrameDecoder()
@@ -36,7 +44,7 @@ private func admit(_ name: NodeName, _ facts: ServerFacts) {
   precondition(desk.register[other] == record, "another server's record has changed")
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_zone")
 public func fuzzZoneInput(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let bytes = Array(UnsafeBufferPointer(start: data, count: size))
   if let identity = ZoneIdentity(bytes) {

@@ -3,7 +3,7 @@
 
 import HTTP1
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_response")
 public func fuzzResponseHead(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   if size < 1 { return 0 }
   let control = data[0]

@@ -2,7 +2,7 @@
 
 import HTTP1
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_cookies")
 public func fuzzCookies(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   if size < 2 { return 0 }
   let nameCount = max(1, min(Int(data[0]) % 16, size - 1))

@@ -3,7 +3,7 @@
 internal import BGP
 internal import Primitives
 
-@_cdecl("LLVMFuzzerTestOneInput")
+@_cdecl("fuzz_bgp")
 public func fuzzRoutingDaemons(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   let addresses = ["203.0.113.10", "2001:db8:ffff::10"].compactMap { IPAddress($0) }
   for dialect in [BIRD(), FRR()] as [any Dialect] {
