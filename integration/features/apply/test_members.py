@@ -1,7 +1,7 @@
 """Members come by invitation and go by one command, and the cluster's key changes only when all can follow."""
 
 import pytest
-from lab import Backend, wait_until
+from lab import Backend, invariant, wait_until
 from lab.agent import keygen
 from lab.pki import replace
 from lab.zone import refused, succeeded
@@ -143,11 +143,13 @@ def test_a_rotation_leaves_no_key_that_a_removed_member_knows(members):
     wait_until(lambda: cluster["n1"].afloat("members", "remove", "n4").returncode == 0, 20, "the removal")
     assert "prefer: [n1]" in cluster.file("n2").read_text()
     succeeded(cluster["n3"].afloat("key", "rotate"))
-    assert cluster.file("n2", "cluster.key").read_text() != known and not cluster.file("n2", "cluster.key.previous").exists()
+    with invariant():
+        assert cluster.file("n2", "cluster.key").read_text() != known and not cluster.file("n2", "cluster.key.previous").exists()
     succeeded(cluster.apply(cluster.file("n1").read_text() + "balancer: {stop_timeout: 7s}\n", "--watch", "0"))
     (number,) = [one["number"] for one in cluster["n1"].query("config", "list") if one.get("serial") == 1]
     succeeded(cluster["n1"].afloat("config", "rollback", str(number), "--all", "--watch", "0"))
-    assert "n4" not in cluster.file("n2").read_text()
+    with invariant():
+        assert "n4" not in cluster.file("n2").read_text()
 
 
 @pytest.mark.parametrize("address", ["192.0.2.77/24", "2001:db8::77/64"])

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from features.cloud.scenes import PREFER, REQUEST, condition, fetch, new_connections, roles, wait_for_ok
-from lab import wait_until
+from lab import invariant, wait_until
 from lab.routed import frozen
 from lab.zone import succeeded
 
@@ -86,7 +86,9 @@ def test_with_quorum_only_the_holder_responds_wherever_the_cloud_points(in_cloud
         assert "would lose its clients" in holder.afloat(*command).stderr and fetch(cluster) == "ok"
     cluster.lan.partition([holder.host], [standby.host, other.host])
     wait_until(lambda: other.holder() not in (None, holder.name), 30, "an election without the API", every=0.2)
-    assert cloud.target() == holder.name and fetch(cluster, timeout=1) == "refused"
+    assert cloud.target() == holder.name
+    with invariant():
+        assert fetch(cluster, timeout=1) == "refused"
     assert condition(other, "cloud_outage", f"at {holder.name}, not at the holder")["severity"] == "critical"
     cloud.revive()
     cluster.wait_for_cloud(other_than=holder)
@@ -102,7 +104,9 @@ def test_with_quorum_a_frozen_holder_is_silent_on_the_public_interface(in_cloud)
     # The balancer keeps running, like a program of the user.
     with frozen([holder.pid, holder.elector]):
         wait_until(lambda: standby.holder() not in (None, holder.name), 10, "a successor")
-        assert cloud.target() == holder.name and fetch(cluster, timeout=1) == "refused"
+        assert cloud.target() == holder.name
+        with invariant():
+            assert fetch(cluster, timeout=1) == "refused"
         assert cluster.vip in holder.host.run("ip", "address").stdout, "the address expired too soon for this test"
     cloud.locked = False
     cluster.wait_for_cloud(other_than=holder)

@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from lab import invariant
 from support.proxy.balancer_backends import Client
 from support.proxy.balancer_harness import Balancer, listener, pool, server
 
@@ -70,9 +71,10 @@ def test_content_that_a_server_does_not_read_is_nobodys_request(careless, method
                 attacker.send(attack(method, coding))
                 assert attacker.reader.response(method.decode())[0] == 200
                 for place, victim in enumerate(victims):
-                    assert victim.get(f"/victim/{place}")[2] == f"GET /victim/{place}\n".encode()
+                    with invariant():
+                        assert victim.get(f"/victim/{place}")[2] == f"GET /victim/{place}\n".encode()
             attacker.socket.settimeout(0.1)
-            with pytest.raises(TimeoutError):
+            with pytest.raises(TimeoutError), invariant():
                 assert attacker.socket.recv(1) == b"", "there was one answer to one request"
         for victim in victims:
             victim.close()
@@ -99,9 +101,11 @@ def test_an_upgrade_that_the_server_does_not_make_opens_no_tunnel():
                 client.send("GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 777\r\n\r\n")
                 assert client.reader.response()[0] == 426
                 client.send("GET /internal HTTP/1.1\r\nHost: a\r\nX : a\r\n\r\n")
-                assert client.reader.response()[0] == 400
+                with invariant():
+                    assert client.reader.response()[0] == 400
                 assert client.ended()
-        assert b"/internal" not in b"".join(received)
+        with invariant():
+            assert b"/internal" not in b"".join(received)
 
 
 def stop(process):
@@ -148,5 +152,6 @@ def test_what_comes_unasked_while_the_balancer_is_busy_is_nobodys_answer():
                     connections[-1].sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\npoison")
                     time.sleep(0.02)
                     balancer.process.send_signal(signal.SIGCONT)
-                    assert client.reader.response()[2] == b"good"
+                    with invariant():
+                        assert client.reader.response()[2] == b"good"
                     time.sleep(0.05)

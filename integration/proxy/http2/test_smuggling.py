@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from lab import invariant
 from proxy.http2.application import serve_http1, serve_http2
 from support.http2 import frames
 from support.http2.frames import Code
@@ -75,13 +76,15 @@ HEADS = {
 
 def refuses(site, client, stream, before):
     client.outcome(stream)
-    assert stream.status == 400 or (stream.status is None and stream.reset != Code.NO_ERROR), stream
+    with invariant():
+        assert stream.status == 400 or (stream.status is None and stream.reset != Code.NO_ERROR), stream
     # An honest request behind it gives stray bytes the time to arrive, and shows that no server's connection is out of step.
     for prefix in ("/http1", "/h2"):
         assert dial(site).ask(f"{prefix}/honest", "POST", body=b"honest").body == b"honest"
     for server, count in zip(site.servers, before, strict=False):
         seen = [(head.get(":path"), head.is_whole) for head in server.heads[count:]]
-        assert all(path.endswith("/honest") or (path.endswith("/in") and not is_whole) for path, is_whole in seen), seen
+        with invariant():
+            assert all(path.endswith("/honest") or (path.endswith("/in") and not is_whole) for path, is_whole in seen), seen
 
 
 @pytest.mark.parametrize("case", HEADS)
@@ -112,5 +115,7 @@ def test_a_body_with_two_readings_completes_no_request(site, prefix, declared, p
 def test_the_body_of_a_get_is_framed(site):
     before = len(site.servers[0].heads)
     got = dial(site).ask("/in", body=SMUGGLED.encode())
-    assert got.status == 400 or got.body == SMUGGLED.encode()
-    assert dial(site).ask("/honest").status == 200 and "/smuggled" not in [head.get(":path") for head in site.servers[0].heads[before:]]
+    assert dial(site).ask("/honest").status == 200
+    with invariant():
+        assert got.status == 400 or got.body == SMUGGLED.encode()
+        assert "/smuggled" not in [head.get(":path") for head in site.servers[0].heads[before:]]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from lab import pki, wait_until
+from lab import invariant, pki, wait_until
 from support.proxy.peers import Wire, plain
 from support.proxy.tls_peers import CLIENTS, NAME, ROOT, SecureWire, client_context, get, is_served
 from support.proxy.tls_site import PATIENCE, Site, write_files
@@ -29,7 +29,8 @@ def standing():
 
 @pytest.mark.parametrize("name", [ADMIN, "ADMIN.example.org", "a.b.internal.example.org"])
 def test_only_the_listed_names_ask_for_a_certificate(site, version, name):
-    assert not is_served(site.prepare(443, client_context(version), name))
+    with invariant():
+        assert not is_served(site.prepare(443, client_context(version), name))
     for host, is_asked in ((name, True), (NAME, False)):
         assert get(site.secure(443, client_context(version, ALICE), host), host=host)[0].status == 200
         assert bool(site.servers[0].heads[-1].get("client-cert")) == is_asked
@@ -39,21 +40,24 @@ def test_only_the_listed_names_ask_for_a_certificate(site, version, name):
 @pytest.mark.parametrize("port", [443, 444])
 def test_no_other_connection_serves_a_listed_host(site, name, port):
     context = client_context(identity=ALICE)
-    for host in (ADMIN, "Admin.Example.Org.:443", f"{ADMIN}..", "%61dmin.example.org", f"{ADMIN},x", "y.internal.example.org"):
-        assert get(site.secure(port, context, name), host=host)[0].status == 421, host
-    assert get(site.secure(port, context, name), f"https://{ADMIN}/")[0].status in {400, 421}
+    with invariant():
+        for host in (ADMIN, "Admin.Example.Org.:443", f"{ADMIN}..", "%61dmin.example.org", f"{ADMIN},x", "y.internal.example.org"):
+            assert get(site.secure(port, context, name), host=host)[0].status == 421, host
+        assert get(site.secure(port, context, name), f"https://{ADMIN}/")[0].status in {400, 421}
 
 
 def test_http2_connections_are_not_shared_with_a_listed_host(site):
     options = ["--http2", "--cert", ALICE.write(site.folder / "alice.pem"), "-o", "/dev/null", "-w", "%{http_version} %{http_code}"]
     for name, host, status in ((NAME, ADMIN, 421), (ADMIN, NAME, 421), (ADMIN, ADMIN, 200), (NAME, "shop.example.org", 200)):
-        assert site.curl(*options, "-H", f"Host: {host}", f"https://{name}/") == f"2 {status}"
+        with invariant():
+            assert site.curl(*options, "-H", f"Host: {host}", f"https://{name}/") == f"2 {status}"
 
 
 def test_plain_http_never_serves_a_listed_host(site):
     for port, status in ((80, 301), (81, 403)):
         found = [get(site.connect(port), fields="X-Forwarded-Proto: https\r\n", host=host)[0].status for host in (ADMIN, NAME)]
-        assert found == [status, 200]
+        with invariant():
+            assert found == [status, 200]
 
 
 def test_a_revocation_closes_only_connections_to_listed_hosts(site):
@@ -80,9 +84,12 @@ def test_a_ticket_of_another_name_opens_nothing_on_any_node(stage, tmp_path):
     for agent in cluster.agents:
         agent.afloat("move", "web", agent.name)
         wait_until(lambda agent=agent: client.neighbour(cluster.vip) == agent.host.mac(), 20, "the client's turn to the holder")
-        assert not is_served(visit(ADMIN, first.tls.session))
+        with invariant():
+            assert not is_served(visit(ADMIN, first.tls.session))
         resumed = visit(NAME, first.tls.session).handshake()
-        assert resumed.tls.session_reused and get(resumed, host=ADMIN)[0].status == 421
+        assert resumed.tls.session_reused
+        with invariant():
+            assert get(resumed, host=ADMIN)[0].status == 421
 
 
 def test_a_name_that_only_a_wildcard_covers_may_be_misspelt(site):
