@@ -63,7 +63,8 @@ private struct Neighbour: Decodable {
   struct BFD: Decodable { var status: String? }
   struct Restart: Decodable {
     var localGrMode, remoteGrMode: String?
-    var gracefulRestartTimerMsecs: Int?
+    /// The wait for a restarting router. FRR 10.5 and later use the second key.
+    var gracefulRestartTimerMsecs, gracefulRestartTimerSec: Int?
   }
 
   var bgpState: String
@@ -89,7 +90,8 @@ private struct Neighbour: Decodable {
     session.delaysUpdates = (minBtwnAdvertisementRunsTimerMsecs ?? 0) > 0
     session.lastError = session.isEstablished ? nil : lastResetDueTo?.shown
     session.holdSeconds = session.isEstablished ? bgpTimerHoldTimeMsecs.map { $0 / 1_000 } : nil
-    session.isRouterRestarting = gracefulRestartInfo?.gracefulRestartTimerMsecs != nil
+    session.isRouterRestarting =
+      (gracefulRestartInfo?.gracefulRestartTimerMsecs ?? gracefulRestartInfo?.gracefulRestartTimerSec) != nil
     session.restartsGracefully =
       gracefulRestartInfo?.localGrMode?.hasPrefix("Restart") == true
       && ["Helper", "Restart"].contains(gracefulRestartInfo?.remoteGrMode)

@@ -75,6 +75,13 @@ struct DialectTests {
     #expect(state.sessions.map(\.isEstablished) == [!isDelayed])
   }
 
+  @Test(arguments: ["gracefulRestartTimerMsecs", "gracefulRestartTimerSec"])
+  func `each version of FRR shows a restarting router`(key: String) throws {
+    #expect(try poll(FRR()).sessions.allSatisfy { !$0.isRouterRestarting })
+    let state = try poll(FRR()) { $0.replacing("\"localGrMode\"", with: "\"\(key)\":90,\"localGrMode\"") }
+    #expect(state.sessions.contains { $0.isRouterRestarting })
+  }
+
   @Test func `graceful restart needs both ends`() throws {
     #expect(try poll(BIRD()).sessions.allSatisfy { !$0.restartsGracefully })
     let state = try poll(BIRD()) {
