@@ -45,6 +45,11 @@ package struct HTTP2Session {
   /// Clients are told a limit for heads that is this far above ours, because theirs counts 32 bytes more for each field.
   /// A client that obeys it never sends a head that would end its connection.
   static let headAllowance = 48 * 1024
+  /// libnghttp2 1.72 and later reset the stream of a head above the announced limit, which leaves no way to send 431.
+  /// So the library gets the limit under an unassigned identifier, and `produce` clears its high byte.
+  private static let hiddenHeadLimit: nghttp2_settings_id = .init(
+    0xff00 | NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE.rawValue)
+  private static let settingByteCount: Int = 6
 
   struct State {
     var raw: OpaquePointer?
@@ -115,7 +120,7 @@ package struct HTTP2Session {
       ? [(NGHTTP2_SETTINGS_ENABLE_PUSH, 0)]
       : [
         (NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, terms.streamCount), (NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, 1),
-        (NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, terms.headByteCount + Self.headAllowance),
+        (Self.hiddenHeadLimit, terms.headByteCount + Self.headAllowance),
       ]
     let entries = settings.map { nghttp2_settings_entry(settings_id: Int32($0.rawValue), value: UInt32($1)) }
     nghttp2_submit_settings(raw, 0, entries, entries.count)
@@ -198,7 +203,10 @@ package struct HTTP2Session {
       let count = nghttp2_session_mem_send(raw, &frame)
       if count < 0 { (state.pointee.isDeaf, state.pointee.isDead) = (true, true) }
       guard count > 0, let frame else { break }
+      let isFirst = state.pointee.producedByteCount + hub.state.pointee.portionCount == 0
       hub.addToPortion(frame, count)
+      // A server's first frame has its settings, and the hidden limit is the last of them.
+      if isFirst, role == .server { hub.state.pointee.portion[count - Self.settingByteCount] = 0 }
     }
     state.pointee.isDue = false
     if hub.portionIsFull { becomeDue() }
