@@ -317,6 +317,12 @@ def test_this_hosts_own_flow_is_directed_and_only_its_responses_enter_by_lo(node
     assert node.send(flow.reply().udp()) == PASS
 
 
+def test_an_oversized_datagram_leaves_as_its_own_last_piece_so_tcx_passes_no_copy_on(gate, flow, own):
+    result = gate.output(ethernet(own.udp(bytes(3000))), LOOPBACK)
+    (offset,) = struct.unpack_from("!H", result.frame, 56 if flow.is_v6 else 20)
+    assert (result.verdict, result.device, offset) == (REDIRECT, LOOPBACK, 2 * 1232 // (1 if flow.is_v6 else 8))
+
+
 def test_a_fragmented_response_reaches_this_hosts_socket(gate, flow, own):
     gate.output(ethernet(own.udp()), LOOPBACK)
     sent, expected = (one.fragments(UDP, one.udp(bytes(range(80)))) for one in (flow.reply(), own.reply()))

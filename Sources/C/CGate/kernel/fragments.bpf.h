@@ -35,20 +35,19 @@ static __noinline int cancel_offload(struct __sk_buff *frame, __u32 at, __u32 ro
          bpf_skb_store_bytes(frame, at + room, start, sizeof start, 0);
 }
 
-// Sends a clone whose header describes only one piece. True if more is left.
-__noinline int afloat_send_piece(struct __sk_buff *frame, int is_v6, __u32 offset, __u32 id) {
+// Makes the header describe only one piece. It returns 1 if more is left, 0 for the last piece, and -1 for an error.
+__noinline int afloat_describe_piece(struct __sk_buff *frame, int is_v6, __u32 offset, __u32 id) {
   __u32 left = frame->len - ip_end(is_v6) - (is_v6 ? fragment_header_bytes : 0) - offset;
   __u32 has_more = left > piece_bytes, count = has_more ? piece_bytes : left;
   if (is_v6) {
     __be16 head[2] = {bpf_htons(count + fragment_header_bytes), bpf_htons(IPPROTO_FRAGMENT << 8)};
     __be32 fragment[2] = {bpf_htonl(IPPROTO_UDP << 24 | offset | has_more), id};
-    if (bpf_skb_store_bytes(frame, ETH_HLEN + 4, head, 3, 0) || bpf_skb_store_bytes(frame, ip_end(1), fragment, 8, 0)) return 0;
+    if (bpf_skb_store_bytes(frame, ETH_HLEN + 4, head, 3, 0) || bpf_skb_store_bytes(frame, ip_end(1), fragment, 8, 0)) return -1;
   } else {
     __be16 head[4] = {bpf_htons(count + 20), id, bpf_htons(has_more << 13 | offset / 8)}, before[4] = {};
-    if (bpf_skb_load_bytes(frame, ETH_HLEN + 2, before, 6) || bpf_skb_store_bytes(frame, ETH_HLEN + 2, head, 6, 0)) return 0;
-    if (bpf_l3_csum_replace(frame, ip_checksum_at, 0, bpf_csum_diff((void *)before, 8, (void *)head, 8, 0), 0)) return 0;
+    if (bpf_skb_load_bytes(frame, ETH_HLEN + 2, before, 6) || bpf_skb_store_bytes(frame, ETH_HLEN + 2, head, 6, 0)) return -1;
+    if (bpf_l3_csum_replace(frame, ip_checksum_at, 0, bpf_csum_diff((void *)before, 8, (void *)head, 8, 0), 0)) return -1;
   }
-  bpf_clone_redirect(frame, frame->ifindex, 0);
   return has_more;
 }
 
@@ -69,9 +68,13 @@ __noinline int afloat_fragment(struct __sk_buff *frame) {
   __u32 id = bpf_get_prandom_u32();
 #pragma clang loop unroll(disable)
   for (__u64 piece = 0; piece < piece_limit; piece++) {
-    if (!afloat_send_piece(frame, is_v6, piece * piece_bytes, id)) break;
+    int has_more = afloat_describe_piece(frame, is_v6, piece * piece_bytes, id);
+    if (has_more < 0) break;
+    // The datagram itself becomes the last piece. tcx has no verdict that consumes it, and a drop would be an error for its sender.
+    if (!has_more) return bpf_redirect(frame->ifindex, 0);
+    bpf_clone_redirect(frame, frame->ifindex, 0);
   }
-  return TC_ACT_STOLEN;
+  return DROP;
 }
 
 // Cuts a clone down to its piece. The tail goes first, because older kernels refuse that once the UDP header is gone.
