@@ -93,9 +93,9 @@ groups:
           summary: "Listener {{ $labels.listener }} answers over 5 % of requests with 5xx"
           description: "afloat top shows the servers."
       - alert: AfloatCertificateEnding
-        expr: min by (job, name) (afloat_certificate_expiry_timestamp_seconds{use!="client_crl"}) - time() < 7 * 86400
+        expr: min by (job, name) (afloat_certificate_warning_timestamp_seconds{use!="client_crl"}) < time()
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.name }} expires within 7 days"
+          summary: "The certificate of {{ $labels.name }} expires soon"
           description: "Run afloat certificates."

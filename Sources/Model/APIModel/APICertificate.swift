@@ -32,6 +32,8 @@ package struct APICertificate: Codable, Equatable, Sendable {
   @OrNull package var serial: String? = nil
   @OrNull package var notBefore: APITime? = nil
   @OrNull package var notAfter: APITime? = nil
+  /// The time from which the status warns of the expiry. Only the metrics have it.
+  package var warnsFrom: APITime? = nil
   /// The reason why the present file is refused. The other fields describe the earlier content, which is still in use.
   @OrNull package var fault: String? = nil
   /// The entry of `acme.names`, the node that renews it, and the state of that renewal; all null for files.

@@ -148,12 +148,12 @@ tests:
             exp_annotations: {summary: "Listener web answers over 5 % of requests with 5xx", description: "afloat top shows the servers."}
   - interval: 1m
     input_series:
-      - series: 'afloat_certificate_expiry_timestamp_seconds{job="afloat",instance="n1",name="example.org"}'
-        values: 9000000x20 90000x20
+      - series: 'afloat_certificate_warning_timestamp_seconds{job="afloat",instance="n1",name="example.org"}'
+        values: 90000x20 600x20
     alert_rule_test:
       - {eval_time: 19m, alertname: AfloatCertificateEnding}
       - eval_time: 40m
         alertname: AfloatCertificateEnding
         exp_alerts:
           - exp_labels: {severity: warning, job: afloat, name: example.org}
-            exp_annotations: {summary: "The certificate of example.org expires within 7 days", description: "Run afloat certificates."}
+            exp_annotations: {summary: "The certificate of example.org expires soon", description: "Run afloat certificates."}

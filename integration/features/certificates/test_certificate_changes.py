@@ -4,7 +4,7 @@ import os
 import shutil
 import signal
 import subprocess
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 from features.certificates.certificate_site import MIDDLE, ROOT, WWW, client, configuration
 from lab import pki, wait_until
@@ -113,6 +113,8 @@ def test_ends_are_in_certificates_status_and_metrics(start, tmp_path):
     assert site.agent.afloat("certificates", "example.net").returncode == 1
     metrics = subprocess.check_output(["curl", "-sS", "--unix-socket", site.agent.socket, "http://localhost/metrics"], text=True)
     assert f'afloat_certificate_expiry_timestamp_seconds{{listener="web",use="listener",name="{WWW}",file="{path}"}} ' in metrics
+    (warning,) = (line for line in metrics.splitlines() if line.startswith("afloat_certificate_warning_timestamp_seconds{"))
+    assert leaf.certificate.not_valid_before < datetime.utcfromtimestamp(int(warning.split()[-1])) < datetime.utcnow()
     MIDDLE.issue("brief.example.org", end=timedelta(seconds=3)).write(tmp_path / "brief.pem")
     wait_until(lambda: "brief.example.org expired at" in str(site.status()["reasons"]), 20, "a degraded verdict", every=0.2)
 

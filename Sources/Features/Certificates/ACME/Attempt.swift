@@ -60,7 +60,8 @@ package struct Attempt: Codable, Equatable, Sendable {
   /// For a running order: an earlier one since the last success has brought no certificate.
   package var isRetry: Bool { failures > 1 || misses > 0 || interruptions != nil }
 
-  init(after last: Attempt?, terms: UInt64, node: NodeName, now: Seconds) {
+  /// `held` is the certificate that the order is to replace.
+  init(after last: Attempt?, terms: UInt64, node: NodeName, replacing held: IssuedCertificate? = nil, now: Seconds) {
     self.terms = terms
     self.node = node
     // It must supersede the last attempt also where this node's clock is behind.
@@ -70,8 +71,9 @@ package struct Attempt: Codable, Equatable, Sendable {
     (interruptions, unwanted) = (last?.interruptions, last?.unwanted)
     // An interrupted order could not pass the turn on.
     turn = ((last?.turn ?? 0) + (last?.outcome == .unknown ? 1 : 0)) % Self.largestCount
-    retryAt = now + (failures == 1 ? .hour : failures == 2 ? 4 * .hour : .day)
-    unprobedRetryAt = now + .day
+    let longest = held?.longestRetryDelay ?? .day
+    retryAt = now + min(longest, failures == 1 ? .hour : failures == 2 ? 4 * .hour : .day)
+    unprobedRetryAt = now + longest
   }
 
   /// The pause keeps a wrong clock or a wrong renewal window from causing one order after another.

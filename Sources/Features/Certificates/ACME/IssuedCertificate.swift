@@ -31,6 +31,9 @@ package struct IssuedCertificate: Codable, Equatable, Sendable {
 
   var lifetime: Seconds { max(1, notAfter - notBefore) }
 
+  /// A short-lived certificate gets a dozen orders in its last third. Let's Encrypt allows five failures in an hour.
+  var longestRetryDelay: Seconds { max(15 * .minute, min(.day, lifetime / 40)) }
+
   package func isNearExpiry(now: Seconds) -> Bool { now >= notAfter - lifetime / 10 }
 
   /// The start may lie a day ahead, which allows for a clock that is set to the wrong time zone.

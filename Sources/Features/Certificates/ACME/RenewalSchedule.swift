@@ -297,7 +297,10 @@ package struct RenewalSchedule: Sendable {
 
   private mutating func start(_ work: Work, _ name: String, now: Seconds) -> Effect? {
     guard let state = names[name] else { return nil }
-    let attempt = work == .order ? Attempt(after: state.attempt, terms: state.terms.digest, node: node, now: now) : nil
+    let attempt =
+      work == .order
+      ? Attempt(after: state.attempt, terms: state.terms.digest, node: node, replacing: state.certificate, now: now)
+      : nil
     if let attempt { names[name]?.attempt = attempt }
     names[name]?.isPublishing = state.terms.usesDNS && work != .askWindow
     running[name] = Running(

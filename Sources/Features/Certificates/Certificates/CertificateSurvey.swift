@@ -246,6 +246,7 @@ package struct CertificateSurvey: Sendable {
     if let facts = item.good?.leadingFacts(at: now) {
       (row.issuer, row.key, row.serial) = (facts.issuer, facts.keyKind, facts.serial)
       (row.notBefore, row.notAfter) = (APITime(unixSeconds: facts.notBefore), APITime(unixSeconds: facts.notAfter))
+      row.warnsFrom = APITime(unixSeconds: warningStart(facts, use))
       row.state = judgeDates(facts, of: item, isSuperseded: isSuperseded)
     }
     if row.state == .valid || row.state == .ending {
@@ -253,7 +254,9 @@ package struct CertificateSurvey: Sendable {
       findings += doubts
       if let issuer = item.good?.limitingIssuer {
         row.notAfter = APITime(unixSeconds: issuer.notAfter)
-        if warningStart(issuer, use) <= now { row.state = now < issuer.notAfter ? .ending : .expired }
+        let start = APITime(unixSeconds: warningStart(issuer, use))
+        row.warnsFrom = min(start, row.warnsFrom ?? start)
+        if start <= APITime(unixSeconds: now) { row.state = now < issuer.notAfter ? .ending : .expired }
       }
       if !doubts.isEmpty {
         row.note = doubts.prefix(Self.maximumNotes).map(\.fault.description).joined(separator: "; ")

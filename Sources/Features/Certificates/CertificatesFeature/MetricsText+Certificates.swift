@@ -18,6 +18,11 @@ extension MetricsText {
     ) {
       ($0.notAfter?.unixNanoseconds ?? 0) / 1_000_000_000
     }
+    each(
+      "certificate_warning_timestamp_seconds", .gauge, "When the warning of that expiry begins.", inUse, labels
+    ) {
+      ($0.warnsFrom?.unixNanoseconds ?? 0) / 1_000_000_000
+    }
     one(
       "certificate_files_refused", .gauge, "Certificate files whose current content was rejected.", [],
       "\(rows.count { $0.fault != nil })")

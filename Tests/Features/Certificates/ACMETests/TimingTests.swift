@@ -50,6 +50,18 @@ import Testing
   }
 
   @Test(
+    "a failed renewal is repeated ten times before a short-lived certificate expires",
+    arguments: [24, 160] as [Seconds])
+  func shortLived(hours: Seconds) {
+    var nodes = Nodes(1)
+    nodes.lifetime = hours * hour
+    nodes.run(60)
+    nodes.failure = { _ in OrderFailure("caa") }
+    nodes.run(hours * hour - 120)
+    #expect(nodes.orders.count > 11 && nodes.gaps(in: 60).allSatisfy { $0 >= 15 })
+  }
+
+  @Test(
     "Retry-After lengthens the wait, up to a week",
     arguments: [(5, 1), (9 * hour, 9), (.max, 168), (.min, 1)] as [(Seconds, Seconds)])
   func retryAfter(asked: Seconds, hours: Seconds) {
