@@ -10,6 +10,16 @@ import WebAPI
 @Suite("DNS providers") struct ProviderTests {
   private let www = WantedName("www.example.com", ttlSeconds: 30, target: .addresses([IPAddress("2001:db8::1")!]))
 
+  @Test(
+    "each partition of AWS has its own signing region",
+    arguments: [
+      ("https://route53.amazonaws.com", "us-east-1"), ("http://192.0.2.1:8080", "us-east-1"),
+      ("https://route53.amazonaws.com.cn", "cn-northwest-1"),
+      ("https://Route53.US-GOV.amazonaws.com:443/", "us-gov-west-1"),
+      ("https://route53.amazonaws.eu", "eusc-de-east-1"),
+    ])
+  func signingRegion(endpoint: String, region: String) { #expect(Route53.signingRegion(of: endpoint) == region) }
+
   @Test("Route 53 gets the deletion of what was read, and then the creation") func change() throws {
     func set(_ type: String, _ value: String) -> String {
       "<ResourceRecordSet><Name>www.example.com.</Name><Type>\(type)</Type><TTL>30</TTL><ResourceRecords><ResourceRecord>"

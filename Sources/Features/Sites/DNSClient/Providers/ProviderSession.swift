@@ -53,7 +53,7 @@ final class ProviderSession {
         let keys =
           try access.keys ?? AWSCredentials.ofInstanceRole(client, metadata: provider.metadata, until: deadline)
         access.keys = keys
-        request = request.signed(by: keys, region: "us-east-1", service: "route53")
+        request = request.signed(by: keys, region: Route53.signingRegion(of: base), service: "route53")
       }
       calls += 1
       return try client.send(request, until: deadline)

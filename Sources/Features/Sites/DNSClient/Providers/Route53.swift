@@ -11,9 +11,20 @@ package struct Route53: ProviderAPI {
   /// Route 53's limit for one call.
   private static let mostChanges = 1_000
 
+  /// The ends of the hosts outside AWS's main partition. Each partition has one region that signs for Route 53.
+  private static let partitions: [String: String] = [
+    ".cn": "cn-northwest-1", ".us-gov.amazonaws.com": "us-gov-west-1", ".us-gov.api.aws": "us-gov-west-1",
+    ".amazonaws.eu": "eusc-de-east-1", ".amazonwebservices.eu": "eusc-de-east-1",
+  ]
+
   let session: ProviderSession
   /// The agent's schedule repeats failed calls. A command has to do that itself.
   var retries = 0
+
+  package static func signingRegion(of endpoint: String) -> String {
+    let host = endpoint.lowercased().split { $0 == "/" || $0 == ":" }.dropFirst().first ?? ""
+    return partitions.first { host.hasSuffix($0.key) }?.value ?? "us-east-1"
+  }
 
   @discardableResult
   func call(_ action: String, _ method: String, _ path: String, _ query: [String: String] = [:], body: String? = nil)
