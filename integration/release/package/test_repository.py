@@ -16,6 +16,8 @@ def keyring():
         gpg("--quick-generate-key", "certifies@example.org", "ed25519", "cert", "never")
         gpg("--quick-generate-key", "locked@example.org", "ed25519", "sign", "never", passphrase="secret")
         gpg("--faked-system-time=20200101T000000", "--quick-generate-key", "expired@example.org", "ed25519", "sign", "1d")
+        gpg("--cert-digest-algo=SHA1", "--faked-system-time=20200101T000000", "--quick-generate-key", "sha1@example.org", "rsa2048",
+            "sign", "never")
         yield
 
 
@@ -92,6 +94,14 @@ def make_release(*arguments):
 def test_make_refuses_an_unusable_key_before_the_build(tmp_path, key, complaint):
     said = make_release(f"OUTPUT={tmp_path}", *([f"KEY={key}"] if key else []))
     assert complaint in said and "no-swift" not in said
+
+
+def test_a_key_with_sha_1_is_refused_until_the_named_command_has_renewed_it(tmp_path):
+    arguments = f"OUTPUT={tmp_path}", "KEY=sha1@example.org"
+    said = make_release(*arguments)
+    assert "Debian 13's apt refuses" in said and "no-swift" not in said
+    gpg(*re.search(r"with gpg (.*) EXPIRY", said)[1].split(), "never")
+    assert "no-swift is missing" in make_release(*arguments)
 
 
 def test_make_goes_on_to_the_build_with_a_usable_key(tmp_path):
