@@ -505,8 +505,10 @@ let targets: [[Target]] = [
       tests(
         "FuzzTests",
         [
-          "AgentKit", "BGP", "CCurl", "Cache", "Cloud", "CloudClient", "Compression", "Control", "DNS", "DNSClient", "HTTP1",
-          "HTTP2", "Intents", "Migration", "Paths", "Primitives", "ProxyProtocol", "Routing", "RuntimeAPI", "Sites", "TLS",
+          "AgentKit", "BGP", "CCurl", "Cache", "Cloud", "CloudClient", "Compression", "Control", "DNS", "DNSClient",
+          "HTTP1",
+          "HTTP2", "Intents", "Migration", "Paths", "Primitives", "ProxyProtocol", "Routing", "RuntimeAPI", "Sites",
+          "TLS",
           "Templates", "WebAPI", "Wire", "Zone", "ZoneFeature",
         ], wrapping: ["open", "close", "perform", "reports_connection", "date"].map { "afloat_curl_\($0)" }),
       tests("SimulatorTests", ["Simulator", "ClusterNode", "Fitness", "Services", "Primitives"]),

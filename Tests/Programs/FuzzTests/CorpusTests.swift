@@ -4,7 +4,11 @@ import Foundation
 import Testing
 
 private let targets: [String: @Sendable (UnsafePointer<UInt8>, Int) -> CInt] = [
-  "bgp": fuzzRoutingDaemons, "chunked": fuzzChunkedBody, "cookies": fuzzCookies, "dns": fuzzQuery, "heartbeat": fuzzHeartbeat, "hello": fuzzClientHello, "http2": fuzzSession, "import": fuzzImport, "neighbours": fuzzNeighbours, "providers": fuzzProviders, "proxy": fuzzProxyHeader, "request": fuzzRequestHead, "response": fuzzResponseHead, "sites": fuzzSiteLink, "socket": fuzzRuntimeSocket, "web": fuzzWebLayers, "zone": fuzzZoneInput,
+  "bgp": fuzzRoutingDaemons, "chunked": fuzzChunkedBody, "cookies": fuzzCookies, "dns": fuzzQuery,
+  "heartbeat": fuzzHeartbeat, "hello": fuzzClientHello, "http2": fuzzSession, "import": fuzzImport,
+  "neighbours": fuzzNeighbours, "providers": fuzzProviders, "proxy": fuzzProxyHeader, "request": fuzzRequestHead,
+  "response": fuzzResponseHead, "sites": fuzzSiteLink, "socket": fuzzRuntimeSocket, "web": fuzzWebLayers,
+  "zone": fuzzZoneInput,
 ]
 
 private let corpora = URL(fileURLWithPath: #filePath + "/../../../../fuzz/corpus").standardized

@@ -7,7 +7,9 @@ internal import Glibc
 /// The responses that are left. Only the target `providers` makes requests, and it runs one input at a time.
 nonisolated(unsafe) var offlineResponses = UnsafeBufferPointer<UInt8>(start: nil, count: 0)[...]
 
-@_cdecl("__wrap_afloat_curl_open") package func offlineOpen(_ error: UnsafeRawPointer?) -> UnsafeMutableRawPointer? { malloc(1) }
+@_cdecl("__wrap_afloat_curl_open") package func offlineOpen(_ error: UnsafeRawPointer?) -> UnsafeMutableRawPointer? {
+  malloc(1)
+}
 @_cdecl("__wrap_afloat_curl_close") package func offlineClose(_ handle: UnsafeMutableRawPointer?) { free(handle) }
 @_cdecl("__wrap_afloat_curl_reports_connection") package func offlineReports(_ handle: UnsafeRawPointer?) -> CInt { 1 }
 
@@ -37,5 +39,7 @@ package func offlinePerform(_ handle: UnsafeRawPointer?, _ call: afloat_curl_req
 }
 
 // A search wraps these calls too, so the clients never pause, and any socket is a finding.
-@_cdecl("__wrap_nanosleep") package func offlineSleep(_ span: UnsafeRawPointer?, _ rest: UnsafeRawPointer?) -> CInt { 0 }
+@_cdecl("__wrap_nanosleep") package func offlineSleep(_ span: UnsafeRawPointer?, _ rest: UnsafeRawPointer?) -> CInt {
+  0
+}
 @_cdecl("__wrap_socket") package func offlineSocket(_ family: CInt, _ type: CInt, _ kind: CInt) -> CInt { abort() }
