@@ -24,7 +24,7 @@ CLAIMS = {
     "proxy": ("with {a} keep-alive connections | {b} µs | Afloat takes {c} of HAProxy",
               "| HTTP, {a} connections | {b} µs | … | {c} |"),
     "make test": ("# {a} minutes on two cores", "| `make test` from a clean clone | … | {a} min |"),
-    "make test-all": ("# {a} minutes more", "| `make test-all WITHOUT=unit` after that | … | {a} min |"),
+    "make test-all": ("# {a} minutes: all tests", "| `.ci/run` from a clean clone, … | … | {a} min |"),
 }
 NUMBER = r"\d+(?:[.,]\d+)*"
 MEASUREMENT = rf"{NUMBER} (?:[mµn]?s|seconds|min|minutes|[KMG]iB of|of)\b|{NUMBER}%|\| {NUMBER}(?: \(| \|)"

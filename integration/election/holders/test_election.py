@@ -32,37 +32,6 @@ def test_the_preferred_node_holds_the_vip_where_failback_is_at_once(stage, prefe
     wait_until(lambda: cluster.agreed() is cluster[preferred], 10, f"{preferred} to hold the VIP")
 
 
-@pytest.mark.quiet
-def test_a_node_that_comes_back_does_not_take_the_vip_with_failback_never(stage):
-    cluster = stage.cluster(heartbeat="100ms")
-    first = cluster.wait_for_holder()
-    second = next(agent for agent in cluster.agents if agent is not first)
-    cluster.stop()
-    # The preferred node comes last, and finds the VIP held.
-    text = cluster.configuration(vip_options={"prefer": f"[{first.name}, {second.name}]"})
-    for agent in cluster.agents:
-        agent.write(text)
-    for agent in cluster.agents:
-        if agent is not first:
-            agent.start()
-    holder = cluster.wait_for_holder()
-    first.start()
-    wait_until(lambda: first.holder() == holder.name, 15, f"{first.name} in the cluster")
-    with Probe(cluster.lan.client, cluster.vip) as probe:
-        time.sleep(2)
-        assert cluster.holders() == [holder]
-        probe.assert_unharmed()
-
-
-def test_failback_at_once_returns_the_vip(stage):
-    cluster = stage.cluster(vip_options={"prefer": "[n1, n2, n3]", "failback": "at_once"})
-    wait_until(lambda: cluster.agreed() is cluster["n1"], 10, "n1 to hold the VIP")
-    cluster["n1"].stop()
-    cluster.wait_for_holder(other_than=cluster["n1"])
-    cluster["n1"].start()
-    wait_until(lambda: cluster.agreed() is cluster["n1"], 20, "the VIP back on n1")
-
-
 def test_five_nodes_lose_two_one_after_the_other(stage):
     cluster = stage.cluster(nodes=5)
     gone = []

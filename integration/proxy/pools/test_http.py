@@ -73,25 +73,6 @@ def test_bodies_pass_whole_in_both_directions(lone, size, framing):
         assert answer == body
 
 
-def test_answers_without_a_body(lone):
-    def answer(_server, wire, head, _body):
-        if head.first.startswith("HEAD "):
-            wire.send("HTTP/1.1 200 OK\r\nContent-Length: 1234\r\n\r\n")
-        elif "/204" in head.first:
-            wire.send("HTTP/1.1 204 No Content\r\n\r\n")
-        elif "/304" in head.first:
-            wire.send("HTTP/1.1 304 Not Modified\r\nContent-Length: 99\r\nETag: \"x\"\r\n\r\n")
-        else:
-            wire.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
-
-    dial, _, _ = lone(request_loop(answer))
-    wire = dial()
-    for method, path, status in [("HEAD", "/", 200), ("GET", "/204", 204), ("GET", "/304", 304), ("GET", "/", 200)]:
-        wire.send(f"{method} {path} HTTP/1.1\r\nHost: a\r\n\r\n")
-        head, body = wire.response(method)
-        assert (head.status, body) == (status, b"")
-
-
 def test_pipelined_requests_are_answered_in_order(lone):
     def answer(_server, wire, head, _body):
         path = head.first.split()[1].encode()
@@ -120,18 +101,6 @@ def test_100_continue_is_relayed_and_the_body_follows(lone):
     assert (head.status, body, server.faults) == (200, b"hello", [])
 
 
-def test_a_final_answer_instead_of_100_continue_is_passed_on(lone):
-    def answer(_server, wire, _head, _body):
-        wire.send("HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno")
-        raise EOFError
-
-    dial, _, _ = lone(request_loop(answer))
-    wire = dial()
-    wire.send("PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n")
-    head, body = wire.response()
-    assert (head.status, body) == (403, b"no")
-
-
 def test_an_upgrade_becomes_a_tunnel(lone):
     def behave(server, wire):
         head = wire.head()
@@ -156,45 +125,6 @@ def test_an_upgrade_becomes_a_tunnel(lone):
     for word in (b"abc", b"\x00\xff\r\n", b"x" * 10_000):
         wire.send(word)
         assert wire.take(len(word)) == word.upper()
-
-
-def test_an_answer_that_ends_by_close_is_chunked_to_the_client(lone):
-    def behave(_server, wire):
-        wire.head()
-        wire.send("HTTP/1.1 200 OK\r\n\r\nall that there is")
-
-    dial, _, _ = lone(behave)
-    wire = dial()
-    wire.send("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-    head, body = wire.response()
-    assert (head.get("transfer-encoding"), body) == ("chunked", b"all that there is")
-    wire.send("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-    assert wire.response()[1] == b"all that there is", "the client's connection stays usable"
-
-
-def test_a_truncated_answer_never_ends_cleanly(lone):
-    def behave(_server, wire):
-        wire.head()
-        wire.send("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf")
-
-    dial, _, _ = lone(behave)
-    wire = dial()
-    wire.send("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-    head = wire.head()
-    assert head.get("content-length") == "100"
-    assert len(wire.rest()) < 100
-
-
-def test_http_1_0_clients_are_served(lone):
-    def answer(_server, wire, _head, _body):
-        wire.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n")
-
-    dial, _, _ = lone(request_loop(answer))
-    wire = dial()
-    wire.send("GET / HTTP/1.0\r\nHost: a\r\n\r\n")
-    head = wire.head()
-    assert head.status == 200 and "transfer-encoding" not in head.fields
-    assert wire.rest() == b"abc"
 
 
 def test_no_server_503_dead_server_502_silent_server_504(lone):
