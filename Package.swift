@@ -286,7 +286,9 @@ let targets: [[Target]] = [
           "Zone",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
-      tests("ZoneFeatureTests", ["APIModel", "AgentKit", "Control", "Intents", "Primitives", "Zone", "ZoneFeature"]),
+      tests(
+        "ZoneFeatureTests",
+        ["APIModel", "AgentKit", "Control", "Intents", "Primitives", "Quorum", "Zone", "ZoneFeature"]),
       tests("ZoneTests", ["Intents", "Primitives", "Zone"]),
     ]),
   layer(
@@ -318,7 +320,8 @@ let targets: [[Target]] = [
           "ACME", "ACMEClient", "APIModel", "AgentKit", "Certificates", "Control", "Cryptography", "DNSClient",
           "Fitness", "Kernel", "Primitives", "Settings", .product(name: "Logging", package: "swift-log"),
         ]),
-      tests("CertificatesFeatureTests", ["ACME", "AgentKit", "CertificatesFeature", "Primitives"]),
+      tests(
+        "CertificatesFeatureTests", ["ACME", "AgentKit", "CertificatesFeature", "Control", "Primitives", "Settings"]),
       tests("ACMETests", ["ACME", "Primitives"]),
       tests("ACMEClientTests", ["ACMEClient", "ACME"]),
       tests("CertificatesTests", ["APIModel", "Certificates", "Control", "Primitives", "Settings"]),

@@ -40,7 +40,7 @@ struct ConfigSource {
     try offline { try $0.accepted() } ?? client.get(Endpoints.configurations)
   }
 
-  /// Adds the newest version of `afloat apply` to each entry. Only a running agent of this release knows them.
+  /// Adds the newest version of `afloat apply` to each entry. Only the running agent of a member knows them.
   func listWithVersions() throws -> [APIAcceptedConfiguration] {
     let versions = stored == nil ? (try? client.get(Endpoints.versions)) ?? [] : []
     return try list().map { entry in

@@ -15,7 +15,6 @@ struct DoctorCommand: ParsableCommand {
       Checks the configuration and its key, privileges, the state directory, real-time scheduling, scheduling latency, the
       kernel gate, clocks, ports, interfaces and the firewall's rules. It also checks that heartbeats pass to and from
       each member.
-      While a member runs an earlier release, it lists the upgrade steps that apply to the configuration.
       It changes nothing. Run it as root, with or without a running agent.
 
       Without a running agent, it can check only incoming heartbeats. Run it on two nodes at the same time to test the

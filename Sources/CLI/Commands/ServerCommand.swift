@@ -80,7 +80,7 @@ struct ServerCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     var request: APIServerRequest = try request()
-    request.force = force.field
+    request.force = force.force
     let response = try client.ask(Endpoints.server, request)
     if connection.json { Terminal.write(connection.line(response.bytes)) } else { show(try response.value()) }
     guard let span: TimeSpan = try waitingTime() else { return }
@@ -112,7 +112,4 @@ struct ServerCommand: ParsableCommand {
 struct ForceOption: ParsableArguments {
   @Flag(help: "Go on even if a VIP would lose its holder.")
   var force: Bool = false
-
-  /// Older agents never see the field without the option.
-  var field: Bool? { force ? true : nil }
 }

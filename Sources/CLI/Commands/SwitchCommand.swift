@@ -56,7 +56,7 @@ struct SwitchCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     var request = APISwitchRequest(route: route, pool: pool, back: back ? true : nil, by: Operator.name)
-    (request.to, request.force) = (to, force.field)
+    (request.to, request.force) = (to, force.force)
     let response = try client.ask(Endpoints.switchRoute, request)
     if connection.json { return Terminal.write(connection.line(response.bytes)) }
     let answer: APISwitchAnswer = try response.value()

@@ -10,10 +10,7 @@ extension Views {
       ("SERVICE", .left), ("LEADER", .left), ("SINCE", .left), ("STATE", .left), ("COULD LEAD", .left),
     ])
     for service in services {
-      // An agent of an earlier release publishes no placement.
-      let others: [String] =
-        service.placement?.successorWords
-        ?? service.members.filter { $0.fit == true && $0.counts != false && $0.name != service.leader }.map(\.name)
+      let others: [String] = service.placement?.successorWords ?? []
       table.add(
         Cell(service.name, .strong), service.leader.map { Cell($0, .good) } ?? Cell("nobody", .bad),
         Cell(Words.ago(service.since, now: now)), state(service),

@@ -64,9 +64,6 @@ package struct Doctor: Sendable {
       name.flatMap { loaded.configuration.elector(node: $0, keys: loaded.keys) }
     }
     if firstSteps == nil { findings += judgeAgent(loaded) }
-    if let file: Configuration = loaded?.configuration, let agent {
-      findings += UpgradeLook.judge(file, versions: [agent.version] + agent.members.compactMap(\.version))
-    }
     let powers = PowerFacts.look()
     findings += PowersLook.judge(powers, loaded?.configuration)
     findings += StateFolderLook.look(folder)

@@ -282,8 +282,8 @@ extension NodeCore {
     }
     return VIPReport(
       vip: vips[slot].nameHash, priority: own.grades == nil ? vips[slot].priority : own.priority, role: role,
-      eligible: own.eligible && !hidesEligibility(VIPIndex(slot)),
-      passesUnknown: vips[slot].keepsConnections, holder: holder, relays: vips[slot].keepsConnections,
+      eligible: own.eligible,
+      passesUnknown: vips[slot].keepsConnections, holder: holder,
       forwards: vips[slot].alarm.tolerance > .zero && vips[slot].chain.next != nil)
   }
 }

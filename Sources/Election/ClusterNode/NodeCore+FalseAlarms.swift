@@ -84,7 +84,7 @@ extension NodeCore {
       doubt == nil, vips[vip.value].claim.contestedSince == nil
     else { return false }
     let told: Candidacy = candidacies[vip, member]
-    guard told.keptSerial ?? 0 != 0, told.mayBeNamed, !told.isBeaten, told.hasAddresses(vips[vip.value].addresses),
+    guard told.keptSerial != 0, told.mayBeNamed, !told.isBeaten, told.hasAddresses(vips[vip.value].addresses),
       members.isHeardBothWays(member, now: now)
     else { return false }
     vips[vip.value].alarm.hasWoken = true

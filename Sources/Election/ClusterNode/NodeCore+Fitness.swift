@@ -39,17 +39,6 @@ extension NodeCore {
     candidacies[vip, selfIndex].grades?.contact ?? .connected <= .claimedAlone
   }
 
-  /// An earlier release would give a share to a beaten member, unless that calls itself ineligible.
-  func hidesEligibility(_ vip: VIPIndex) -> Bool {
-    guard candidacies[vip, selfIndex].isBeaten, !vips[vip.value].isClaimed else { return false }
-    for other in 0..<memberCount where members.isAlive(MemberIndex(other)) {
-      if candidacies[vip, MemberIndex(other)].isKnown, candidacies[vip, MemberIndex(other)].grades == nil {
-        return true
-      }
-    }
-    return false
-  }
-
   private func loweredPriority(_ vip: VIPIndex, _ grades: Grades, now: Instant) -> UInt16? {
     if grades.isBeaten { return Candidacy.beatenPriority }
     if vips[vip.value].isClaimed { return nil }

@@ -9,7 +9,7 @@ internal import Primitives
 struct KeeperChain: Sendable {
   /// This node's `KeptSerial`.
   var serial: UInt32 = 0
-  /// The member that has named this node its successor, until its serial is known. An earlier release never sends one.
+  /// The member that has named this node its successor, until its serial is known.
   var predecessor: MemberIndex?
   /// The member that gets unknown segments from this node.
   var next: MemberIndex?
@@ -39,7 +39,7 @@ extension NodeCore {
 
   mutating func joinChain(_ vip: VIPIndex) {
     var highest: UInt32 = 0
-    for member in 0..<memberCount { highest = max(highest, candidacies[vip, MemberIndex(member)].keptSerial ?? 0) }
+    for member in 0..<memberCount { highest = max(highest, candidacies[vip, MemberIndex(member)].keptSerial) }
     vips[vip.value].chain.serial = highest &+ 1
   }
 
@@ -52,8 +52,8 @@ extension NodeCore {
   }
 
   /// True if the chain may have changed.
-  mutating func noteKept(_ serial: UInt32?, forwards: Bool, of vip: VIPIndex, at member: MemberIndex) -> Bool {
-    if serial != nil, vips[vip.value].chain.predecessor == member { vips[vip.value].chain.predecessor = nil }
+  mutating func noteKept(_ serial: UInt32, forwards: Bool, of vip: VIPIndex, at member: MemberIndex) -> Bool {
+    if vips[vip.value].chain.predecessor == member { vips[vip.value].chain.predecessor = nil }
     return candidacies.keep(vip, at: member, serial: serial, forwards: forwards) && vips[vip.value].chain.next != nil
   }
 
@@ -80,7 +80,7 @@ extension NodeCore {
     for slot in 0..<memberCount
     where slot != selfIndex.value && mayHaveConnections(MemberIndex(slot), of: vip, now: now) {
       let member: MemberIndex = MemberIndex(slot)
-      let place: (UInt32, UInt64) = (candidacies[vip, member].keptSerial ?? 0, members[member].nameHash)
+      let place: (UInt32, UInt64) = (candidacies[vip, member].keptSerial, members[member].nameHash)
       if place > best.place, place < own { best = (member, place) }
     }
     return best.member

@@ -24,7 +24,7 @@ package struct VIPView: Hashable, Sendable {
   /// Members that have, or had when last heard, other addresses for it than this node, one bit each.
   package var otherAddresses: UInt64 = 0
   package var handoverUnderWay = false
-  /// The holder forwards segments to all former holders, and not just to the last one.
+  /// The holder passes unknown segments along the chain of former holders, which takes a kernel gate.
   package var holderRelays: Bool = false
   /// Ineligible until then, because the system refused the address so many times in a row.
   package var failedUntil: Instant?
@@ -53,6 +53,7 @@ package struct MemberView: Hashable, Sendable {
   package var lastHeard: Instant?
   package var configurationDigest: UInt64?
   package var intentsDigest: UInt64?
+  package var level = ProtocolLevel.floor
   package var detectionTime: TimeSpan?
   /// How long this node waits for it: `detectionTime`, or more where its heartbeats come unevenly.
   package var patience: TimeSpan?

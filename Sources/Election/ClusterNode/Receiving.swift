@@ -118,7 +118,7 @@ extension NodeCore {
       interval: .microseconds(Int64(header.intervalMicroseconds)),
       detection: .microseconds(Int64(header.detectionMicroseconds)), starting: header.flags.contains(.starting),
       draining: header.flags.contains(.draining), configurationDigest: header.configurationDigest,
-      intentsDigest: header.intentsDigest)
+      intentsDigest: header.intentsDigest, level: header.level)
   }
 
   /// - Parameter isNext: as `MemberTable.isNext` said.
@@ -224,7 +224,7 @@ extension NodeCore {
       let before = candidacies[vip, sender].holderHeard
       let isAwaited = candidacies[vip, sender].endedBySilence && stopAwaiting(slot, sender)
       let serial = position < datagram.kept.count ? datagram.kept[position].value : 0
-      let changesChain = noteKept(report.relays ? serial : nil, forwards: report.forwards, of: vip, at: sender)
+      let changesChain = noteKept(serial, forwards: report.forwards, of: vip, at: sender)
       candidacies.note(
         vip, of: sender, passesUnknown: report.passesUnknown, isUnconfigured: report.isUnconfigured,
         holderHeard: faults.contains(.hearsayIgnored) ? 0 : report.holder,

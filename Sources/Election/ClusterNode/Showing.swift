@@ -61,7 +61,7 @@ extension NodeCore {
         view.otherAddresses |= 1 << UInt64(slot)
       }
     }
-    view.holderRelays = view.holder.map { candidacies[vip, $0].keptSerial != nil } ?? false
+    view.holderRelays = view.holder.map { candidacies[vip, $0].passesUnknown } ?? false
     view.since = record.since
     view.failedUntil = record.failedUntil
     view.addressFailures = record.addressFailures
@@ -103,6 +103,7 @@ extension NodeCore {
       view.lastHeard = now
       view.configurationDigest = configuration.digest
       view.intentsDigest = intentsDigest
+      view.level = .current
       view.detectionTime = detectionTime
       return view
     }
@@ -129,6 +130,7 @@ extension NodeCore {
     view.lastHeard = peer.heardAt
     view.configurationDigest = peer.configurationDigest
     view.intentsDigest = peer.intentsDigest
+    view.level = peer.level
     view.detectionTime = peer.detection
     view.patience = peer.patience
     return view

@@ -4,12 +4,12 @@ internal import Fitness
 package import Primitives
 
 extension Candidacy {
-  /// Members advertise these instead of their configured priorities, so earlier releases rank them last too.
+  /// Members advertise these instead of their configured priorities, so that they rank last.
   package static let beatenPriority: UInt16 = 0
   package static let recoveringPriority: UInt16 = 1
 
   package var isBeaten: Bool { grades?.isBeaten == true }
-  package var knownGrades: Grades { grades ?? .ofOlderMember(isEligible: eligible) }
+  package var knownGrades: Grades { grades ?? .beforeFirstResults(isEligible: eligible) }
 
   /// An eligible member outranks an ineligible one anyway.
   package func beats(_ other: Grades, isEligible: Bool, ignoring advisory: Checks) -> Bool {
@@ -21,7 +21,7 @@ extension Candidacy {
     eligible == rival.eligible ? hasBetterContact(than: rival) : nil
   }
 
-  /// Nil if both have the same contact, or if one sends no grades.
+  /// Nil if both have the same contact, or if one has no grades yet.
   func hasBetterContact(than rival: Candidacy) -> Bool? {
     guard let own: Grades.Contact = grades?.contact, let other: Grades.Contact = rival.grades?.contact, own != other
     else { return nil }

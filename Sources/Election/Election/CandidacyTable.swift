@@ -14,8 +14,8 @@ package struct Candidacy: Hashable, Sendable {
   package var eligible = false
   /// Its gate could pass on what belongs to connections of a previous holder.
   package var passesUnknown = false
-  /// Its place among the former holders that keep connections, or 0. Nil if it does not relay, as an earlier release does not.
-  package var keptSerial: UInt32?
+  /// Its place among the former holders that keep connections, or 0.
+  package var keptSerial: UInt32 = 0
   /// It tolerates pauses, and forwards unknown segments now.
   package var forwards: Bool = false
   /// The holder that it hears, by a fold of the name; 0 for none.
@@ -39,7 +39,7 @@ package struct Candidacy: Hashable, Sendable {
   package var isOutdated = false
   /// False until it announced anything.
   package var isKnown = false
-  /// Nil from a member of an earlier release.
+  /// Nil until its agent has the first results of its checks.
   package var grades: Grades?
 
   package init() {}
@@ -47,7 +47,7 @@ package struct Candidacy: Hashable, Sendable {
   /// It may take the VIP, as far as this node knows since it hears the member.
   package var mayBeNamed: Bool { eligible && !isOutdated }
 
-  /// Its configuration gives the VIP the addresses of this digest. A member that does not tell (an older version) agrees.
+  /// Its configuration gives the VIP the addresses of this digest. A digest of 0 is unknown, and agrees with any other.
   package func hasAddresses(_ digest: UInt32) -> Bool { digest == 0 || addresses == 0 || addresses == digest }
 }
 
@@ -108,7 +108,7 @@ package struct CandidacyTable: ~Copyable, Sendable {
   }
 
   /// True if the serial has changed.
-  package mutating func keep(_ vip: VIPIndex, at member: MemberIndex, serial: UInt32?, forwards: Bool) -> Bool {
+  package mutating func keep(_ vip: VIPIndex, at member: MemberIndex, serial: UInt32, forwards: Bool) -> Bool {
     let index: Int = place(vip, member)
     rows[index].forwards = forwards
     return exchange(&rows[index].keptSerial, with: serial) != serial

@@ -92,7 +92,7 @@ struct ElectorPlan: Sendable {
       }, digest: configuration.digest, softwareVersion: Software.version)
   }
 
-  /// A member with another kind of `reach` or steering gets no planned move. The digest of an ordinary VIP is that of earlier releases.
+  /// A member with another kind of `reach` or steering gets no planned move. Members compare this digest, so it must not change.
   private static func digest(of vip: VIPConfiguration) -> UInt32 {
     var plain = AddressesDigest(vip.addresses.map(\.address)).value
     if let steering = vip.steering {

@@ -3,8 +3,8 @@
 package import Primitives
 
 extension Grades {
-  /// An earlier release sends no grades, but makes itself ineligible if it fails one of these checks.
-  package static func ofOlderMember(isEligible: Bool) -> Grades {
+  /// Stands in for the grades of a member whose agent has no results yet. Its paths are unknown, and the rest counts as good.
+  package static func beforeFirstResults(isEligible: Bool) -> Grades {
     var grades: Grades = Grades(good: Checks.serving.union(.content).union(.uplink).subtracting(.paths))
     grades.isAvailable = isEligible
     return grades

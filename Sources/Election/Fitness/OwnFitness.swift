@@ -41,7 +41,7 @@ package struct OwnFitness: Sendable {
 
   package init() {}
 
-  /// False under an agent of an earlier release.
+  /// False before the agent's first results.
   package var isGraded: Bool { results != nil }
   package var advisory: Checks { results?.advisory ?? Checks() }
 

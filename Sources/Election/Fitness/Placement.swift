@@ -26,7 +26,7 @@ package struct Contender: Sendable {
   package let name: NodeName
   package let priority: UInt16
   package private(set) var grades: Grades
-  /// False for an earlier release, and before the first results of an agent.
+  /// False before the first results of its agent.
   package let isGraded: Bool
   /// Nil for a healthy member.
   package private(set) var reason: Placement.Reason?
@@ -37,7 +37,7 @@ package struct Contender: Sendable {
 
   /// - Parameter isHealthy: it is eligible, and no member beats it.
   package init(_ name: NodeName, priority: UInt16, isHealthy: Bool, grades: Grades? = nil) {
-    (self.name, self.priority, self.grades) = (name, priority, grades ?? .ofOlderMember(isEligible: isHealthy))
+    (self.name, self.priority, self.grades) = (name, priority, grades ?? .beforeFirstResults(isEligible: isHealthy))
     isGraded = grades != nil
     let own: Grades = self.grades
     let failsRequirement: Bool = !own.bad.isDisjoint(with: .requirements)

@@ -16,10 +16,12 @@ package struct Hearing: Sendable {
   package var draining: Bool
   package var configurationDigest: UInt64
   package var intentsDigest: UInt64
+  package var level: ProtocolLevel
 
   package init(
     boot: BootID, sequence: UInt64, sentAt: Instant, echo: Echo?, interval: TimeSpan,
-    detection: TimeSpan, starting: Bool, draining: Bool, configurationDigest: UInt64, intentsDigest: UInt64
+    detection: TimeSpan, starting: Bool, draining: Bool, configurationDigest: UInt64, intentsDigest: UInt64,
+    level: ProtocolLevel = .current
   ) {
     self.boot = boot
     self.sequence = sequence
@@ -31,6 +33,7 @@ package struct Hearing: Sendable {
     self.draining = draining
     self.configurationDigest = configurationDigest
     self.intentsDigest = intentsDigest
+    self.level = level
   }
 }
 
@@ -112,6 +115,7 @@ extension MemberTable {
       peer.draining = hearing.draining
       peer.configurationDigest = hearing.configurationDigest
       peer.intentsDigest = hearing.intentsDigest
+      peer.level = hearing.level
       if hearing.sequence > peer.newestKnown {
         peer.newestKnown = hearing.sequence
         peer.evidenceAt = newBoot ? receivedAt : max(peer.evidenceAt, receivedAt)

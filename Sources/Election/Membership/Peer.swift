@@ -61,6 +61,8 @@ package struct Peer: Sendable {
   package var draining = false
   package var configurationDigest: UInt64 = 0
   package var intentsDigest: UInt64 = 0
+  /// By its newest heartbeat.
+  package var level = ProtocolLevel.floor
   package var roundTrip: TimeSpan?
   /// Share of our heartbeats that it misses, as it says, in 1/255.
   package var lossOut: UInt8?

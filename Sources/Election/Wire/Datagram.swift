@@ -7,10 +7,10 @@ import Primitives
 package struct Datagram {
   package let header: HeartbeatHeader
   package let peers: Entries<PeerReport>
-  /// Of the first of `peers`, in their order; none from senders that do not tell.
+  /// Of the first of `peers`, in their order.
   package let patiences: Entries<Patience>
   package let vips: Entries<VIPReport>
-  /// Of the first of `vips`, in their order; none from senders that do not tell.
+  /// Of the first of `vips`, in their order.
   package let addresses: Entries<AddressesDigest>
   package let grades: Entries<GradesReport>
   package let kept: Entries<KeptSerial>
@@ -156,7 +156,8 @@ package struct Datagram {
       boot: BootID(high: bytes.u64(Offset.boot), low: bytes.u64(Offset.boot + 8)), sequence: bytes.u64(Offset.sequence),
       sendTimeNanoseconds: Int64(bitPattern: bytes.u64(Offset.sendTime)),
       intervalMicroseconds: bytes.u32(Offset.interval), detectionMicroseconds: bytes.u32(Offset.detection),
-      configurationDigest: bytes.u64(Offset.configuration), intentsDigest: bytes.u64(Offset.intents))
+      configurationDigest: bytes.u64(Offset.configuration), intentsDigest: bytes.u64(Offset.intents),
+      level: ProtocolLevel(rawValue: bytes.u8(Offset.level)))
   }
 }
 
@@ -208,7 +209,7 @@ extension VIPReport: WireEntry {
       eligible: bytes.u8(offset + 11) & 1 == 1, passesUnknown: bytes.u8(offset + 11) & 2 == 2,
       holder: bytes.u8(offset + 11) & 4 == 4 ? bytes.u32(offset + 12) : 0,
       isUnconfigured: bytes.u8(offset + 11) & 8 == 8,
-      term: bytes.u8(offset + 11) & 4 == 4 ? 0 : bytes.u32(offset + 12), relays: bytes.u8(offset + 11) & 16 == 16,
+      term: bytes.u8(offset + 11) & 4 == 4 ? 0 : bytes.u32(offset + 12),
       forwards: bytes.u8(offset + 11) & 32 == 32)
   }
 }

@@ -6,7 +6,7 @@
 //     +---------------+---------------+---------------+---------------+
 //   0 |      'A'      |      'F'      |      'L'      |      'T'      |
 //     +---------------+---------------+---------------+---------------+
-//   4 |  version = 1  |   reserved    |             flags             |
+//   4 |  version = 1  |protocol level |             flags             |
 //     +---------------+---------------+---------------+---------------+
 //   8 |                      cluster id (64 bits)                     |
 //     +---------------+---------------+---------------+---------------+
@@ -48,7 +48,8 @@ package enum DatagramLayout {
   package static let maximumByteCount = 1200
 
   enum Offset {
-    static let magic = 0, version = 4, flags = 6, cluster = 8, key = 16, length = 20, fragment = 22, fragments = 23
+    static let magic = 0, version = 4, level = 5, flags = 6, cluster = 8, key = 16, length = 20, fragment = 22,
+      fragments = 23
     static let sender = 24, boot = 32, sequence = 48, sendTime = 56, interval = 64, detection = 68
     static let configuration = 72, intents = 80
   }
@@ -112,12 +113,13 @@ package struct HeartbeatHeader: Equatable, Sendable {
   package var detectionMicroseconds: UInt32
   package var configurationDigest: UInt64
   package var intentsDigest: UInt64
+  package var level: ProtocolLevel
 
   package init(
     flags: HeartbeatFlags, clusterID: UInt64, keyID: UInt32, sender: UInt64, boot: BootID, sequence: UInt64,
     sendTimeNanoseconds: Int64, intervalMicroseconds: UInt32, detectionMicroseconds: UInt32,
     configurationDigest: UInt64,
-    intentsDigest: UInt64
+    intentsDigest: UInt64, level: ProtocolLevel = .current
   ) {
     self.flags = flags
     self.clusterID = clusterID
@@ -130,6 +132,7 @@ package struct HeartbeatHeader: Equatable, Sendable {
     self.detectionMicroseconds = detectionMicroseconds
     self.configurationDigest = configurationDigest
     self.intentsDigest = intentsDigest
+    self.level = level
   }
 }
 
@@ -147,10 +150,9 @@ package struct PeerReport: Equatable, Sendable {
   package var ageMicroseconds: UInt32
   /// Share of the peer's last 256 heartbeats that the sender missed, in 1/255.
   package var loss: UInt8
-  /// Bit i: the sender lately heard the peer's multicasts over its i-th interface. Zero from senders that do not tell.
+  /// Bit i: the sender lately heard the peer's multicasts over its i-th interface.
   package var multicastPaths: UInt8
-  /// The sender's round trip to the peer in 10 µs, more than that as the largest number. Zero from senders that have not
-  /// measured it or do not tell.
+  /// The sender's round trip to the peer in 10 µs, more than that as the largest number. Zero until it is measured.
   package var roundTrip: UInt16
 
   @inlinable package init(
@@ -169,7 +171,7 @@ package struct PeerReport: Equatable, Sendable {
 
 /// What the sender is to a VIP. Flag 1: eligible; flag 2: it could pass on what belongs to a previous holder's connections;
 /// flag 4: it hears another member that holds the VIP, and names it; flag 8: its configuration does not name the VIP any more,
-/// and this is the last that it tells of it; flag 16: it sends and follows `KeptSerial`s; flag 32: it tolerates pauses, and
+/// and this is the last that it tells of it; flag 16: repeats flag 2 for release 0.3.0; flag 32: it tolerates pauses, and
 /// forwards unknown segments now.
 ///
 ///     0 VIP (64) | 8 priority (16) | 10 role (8) | 11 flags (8) | 12 term, or with flag 4 fold of the holder's name (32)
@@ -181,7 +183,6 @@ package struct VIPReport: Equatable, Sendable {
   package var role: Role
   package var eligible: Bool
   package var passesUnknown: Bool
-  package var relays: Bool
   package var forwards: Bool
   /// `StableHash.fold` of the name of the holder that the sender hears; 0 for none.
   package var holder: UInt32
@@ -190,10 +191,9 @@ package struct VIPReport: Equatable, Sendable {
 
   @inlinable package init(
     vip: UInt64, priority: UInt16, role: Role, eligible: Bool, passesUnknown: Bool = false, holder: UInt32 = 0,
-    isUnconfigured: Bool = false, term: UInt32 = 0, relays: Bool = false, forwards: Bool = false
+    isUnconfigured: Bool = false, term: UInt32 = 0, forwards: Bool = false
   ) {
     self.forwards = forwards
-    self.relays = relays
     self.isUnconfigured = isUnconfigured
     self.vip = vip
     self.priority = priority
@@ -215,8 +215,8 @@ package struct Patience: Equatable, Sendable {
   @inlinable package init(microseconds: UInt32) { self.microseconds = microseconds }
 }
 
-/// A digest of the addresses that the sender's configuration gives the VIP of a report, without their prefix lengths; zero where
-/// the sender does not tell.
+/// A digest of the addresses that the sender's configuration gives the VIP of a report, without their prefix lengths; zero for a
+/// VIP without addresses.
 ///
 ///     0 digest (32)
 package struct AddressesDigest: Equatable, Sendable {

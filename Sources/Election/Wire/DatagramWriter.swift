@@ -22,7 +22,7 @@ package struct DatagramWriter {
     typealias Offset = DatagramLayout.Offset
     buffer.set(DatagramLayout.magic, at: Offset.magic)
     buffer.set(DatagramLayout.version, at: Offset.version)
-    buffer.set(UInt8(0), at: Offset.version + 1)
+    buffer.set(header.level.rawValue, at: Offset.level)
     buffer.set(header.flags.rawValue, at: Offset.flags)
     buffer.set(header.clusterID, at: Offset.cluster)
     buffer.set(header.keyID, at: Offset.key)
@@ -99,7 +99,9 @@ package struct DatagramWriter {
     let flags: UInt8 =
       (report.eligible ? 1 : 0) | (report.passesUnknown ? 2 : 0) | (report.holder == 0 ? 0 : 4)
       | (report.isUnconfigured ? 8 : 0)
-    let chain: UInt8 = (report.relays ? 16 : 0) | (report.forwards ? 32 : 0)
+    // Without flag 16, release 0.3.0 resets its kept connections at the VIP's second move.
+    let relays = ProtocolLevel.floor < .numbered && report.passesUnknown
+    let chain: UInt8 = (relays ? 16 : 0) | (report.forwards ? 32 : 0)
     buffer.set(flags | chain, at: at + 11)
     buffer.set(report.holder == 0 ? report.term : report.holder, at: at + 12)
     return true

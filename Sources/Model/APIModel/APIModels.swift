@@ -85,9 +85,9 @@ package struct APIMember: Codable, Equatable, Sendable {
   /// How far its time of day is ahead of that of the node that answers; null of that node itself and where it is not known.
   @OrNull package var clockAheadMilliseconds: Double? = nil
   /// With every other member that is alive.
-  @OrEmpty package var links: [APILink]
+  package var links: [APILink]
   /// One for each interface of the heartbeats, in their order; none of the node that answers.
-  @OrEmpty package var paths: [APIPath]
+  package var paths: [APIPath]
   /// Why it is not there although its datagrams arrive, with the remedy; null where that is not so.
   @OrNull package var fault: String?
 
@@ -169,12 +169,12 @@ package struct APIVIP: Codable, Equatable, Sendable {
   /// Why the node that answers may not hold it; null if it may.
   @OrNull package var ineligible: String?
   /// Members that said that they may hold it, as the node that answers heard, the holder among them.
-  @OrEmpty package var eligible: [String]
+  package var eligible: [String]
   /// Hardware address of another machine that claims it as well; null unless the node that answers holds it and saw that.
   @OrNull package var claimedBy: String?
-  @OrEmpty package var requires: [APIRequirement]
+  package var requires: [APIRequirement]
   /// Everybody that says to hold it: more than one is a fault.
-  @OrEmpty package var holders: [String]
+  package var holders: [String]
   /// The node that answers has handed it over, and keeps its address, fenced, until the clients that it still serves are gone.
   package var keptForClients: Bool?
   /// The service whose leader has it; null where it follows none.
@@ -247,7 +247,7 @@ package struct APIServer: Codable, Equatable, Sendable {
   @OrNull package var requestsPerSecond: Double?
   /// Absent unless something besides its checks keeps it out.
   package var exclusion: ServerExclusion?
-  /// Requests whose clients have left after waiting for a response. Earlier releases do not count them.
+  /// Requests whose clients have left after waiting for a response.
   package var abandoned: UInt64?
 
   package init(

@@ -164,9 +164,9 @@ package struct APIUndrainAnswer: Codable, Equatable, Sendable {
   /// False if it was not draining or drained.
   package var changed: Bool
   /// Its servers that do not work, and why: `app/n1 is down (connection refused)`.
-  @OrEmpty package var down: [String]
+  package var down: [String]
   /// Nodes whose disk has not taken the order, and why.
-  @OrEmpty package var unwritten: [String]
+  package var unwritten: [String]
   /// Author and reason, if a server has ended a drain that was asked for on the core: `root@n1 (a new disk)`.
   package var lifted: String?
   /// With `rebalance`: the VIPs that went to the node, and the reason for each one that did not.

@@ -76,7 +76,7 @@ package struct APIService: Codable, Equatable, Sendable {
   /// How many copies besides the leader's have each write before it is acknowledged; null where that is not known, and for services
   /// that keep no copies.
   @OrNull package var acknowledgements: Int?
-  @OrEmpty package var members: [APIServiceMember]
+  package var members: [APIServiceMember]
   package var placement: APIPlacement?
   /// The leader has handed over as planned, a moment ago. Only the agent's own parts see this.
   package var wasHandedOver: Bool = false

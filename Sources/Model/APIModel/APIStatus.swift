@@ -52,7 +52,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
   /// What the verdict rests on, worst first; printed behind it, separated by semicolons.
   package var reasons: [String]
   /// The reasons and the warnings with their codes.
-  @OrEmpty package var conditions: [Condition] = []
+  package var conditions: [Condition] = []
   /// Null for a lone balancer.
   @OrNull package var cluster: String?
   package var node: String
@@ -70,7 +70,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
   package var warnings: [String]
   /// Where the agent keeps what must outlive it.
   package var stateDirectory: String?
-  @OrEmpty package var certificates: [APICertificateSummary] = []
+  package var certificates: [APICertificateSummary] = []
   /// On a core member whose zone has servers.
   package var zone: APIZoneSummary?
   /// On a server of a zone.

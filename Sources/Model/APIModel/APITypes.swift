@@ -27,7 +27,7 @@ extension KeyedDecodingContainer {
   }
 }
 
-/// A list that an older agent does not give is empty.
+/// A list that a request may leave out.
 @propertyWrapper
 package struct OrEmpty<Element: Codable & Equatable & Sendable>: Codable, Equatable, Sendable {
   package var wrappedValue: [Element]

@@ -9,7 +9,7 @@ package struct APIZoneSummary: Codable, Equatable, Sendable {
   package var draining = 0
   package var drained = 0
   package var silent = 0
-  /// Unlike `silent`, it includes servers with a drain. Nil from an earlier release.
+  /// Unlike `silent`, it includes servers with a drain.
   package var unreachable: Int?
   package var gone: Int?
   /// Servers that have no key from the cluster's first key yet.
@@ -48,7 +48,7 @@ package struct APIZoneServer: Codable, Equatable, Sendable {
   package var oldKey = false
   /// Its state in each pool that has it.
   package var pools: [String: APIServer.State] = [:]
-  /// The pools in which it is down, also during a drain. This and the next two are nil from an earlier release.
+  /// The pools in which it is down, also during a drain.
   package var down: [String]?
   /// It has been both unreachable and down, so it gets no clients until its agent returns.
   package var lost: Bool?

@@ -56,8 +56,6 @@ package struct ServiceView: Codable, Equatable, Sendable {
   /// When this node began to lead, or saw the leader change; 0 if that is not known.
   package var sinceUnixNanoseconds: Int64
 
-  // Older releases send none of the following.
-
   /// It knows of writes that the present leader has lost.
   package var knowsLostWrites: Bool?
   /// Users wrote to its data outside the service's terms, and the leader lacks those writes.
@@ -83,6 +81,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var hasHandedOver: Bool?
   package var database: DatabaseDetails?
   /// Counts the `restart` and `reinit` commands that have ended here, and has the error of the last one.
+  /// The count is nil until the service has started on this node.
   package var commandsDone: Int?
   package var commandError: String?
   package var leaderPorts: LeaderPorts?
@@ -92,7 +91,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var siteFault: SiteFault?
   /// This node leads, and has yet to write DNS updates.
   package var hasPendingNames: Bool?
-  /// This node is exempt from the pause, and ends it once it leads. Nil from a release that cannot do that.
+  /// This node is exempt from the pause, and ends it once it leads.
   package var isResuming: Bool?
   /// A reload is about to remove the service here.
   package var isRemoving: Bool?

@@ -71,8 +71,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var closedPorts: [String]?
   /// Equal on two servers if pg_hba.conf admits the same clients from other machines.
   package var accessRulesDigest: String?
-  /// Older releases omit it.
-  package var access: Access?
+  package var access = Access(hasPassword: false, passwordKey: nil)
   /// logical or replica, by its files.
   package var walLevel: String?
   /// It offers TLS to its clients.

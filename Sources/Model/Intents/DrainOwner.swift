@@ -1,5 +1,5 @@
 // The owner of a drain, and the rules for its end. A drain ends by itself only if its work has succeeded or never began.
-// The owner follows from fields that earlier releases store too, so all members read a drain alike.
+// The owner follows from the stored fields alone, so all members read a drain alike.
 //
 //   owner      ends                                        at a new installation
 //   operator   by `undrain`                                stays
@@ -23,7 +23,7 @@ package enum DrainOwner: Equatable, Sendable {
 
   /// The state of a drain's rolling run, by the reports of the run's member.
   package enum Run: Equatable, Sendable {
-    /// Also if the member's release does not report it, or if the observer is cut off from the majority.
+    /// Also if the observer is cut off from the majority.
     case mayBeWorking
     case notWorking, unreachable, removed
   }

@@ -28,7 +28,7 @@ extension Simulation {
       bootID: BootID(high: random.next(), low: random.next() | 1), randomSeed: random.next(), now: local,
       plantedFaults: setup.plantedFaults)
     for vip in 0..<vipCount { node.handle(requirements(of: vip, at: host), now: local, effects: &effects) }
-    for vip in 0..<vipCount where sendsChecks(host) {
+    for vip in 0..<vipCount where setup.isGraded {
       node.handle(.checks(VIPIndex(vip), checkResults), now: local, effects: &effects)
     }
     for vip in 0..<vipCount where !hasCarrier(host, vip) {

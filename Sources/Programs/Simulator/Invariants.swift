@@ -344,8 +344,7 @@ extension Simulation {
 
   mutating func checkGroup() {
     // Without grades, no heartbeat tells that an ineligible member would accept a VIP.
-    let areAllGraded: Bool = hosts.indices.allSatisfy { sendsChecks($0) }
-    guard areAllGraded || hosts.indices.contains(where: { hosts[$0].balancerReady && mayHold($0) }) else { return }
+    guard setup.isGraded || hosts.indices.contains(where: { hosts[$0].balancerReady && mayHold($0) }) else { return }
     // A member whose file lacks the last VIP cannot take it.
     let known: Int = hosts.contains(where: \.lacksLastVIP) ? vipCount - 1 : vipCount
     let holders: [Int] = (0..<count).filter { host in (0..<known).contains { isHolder(host, VIPIndex($0)) } }

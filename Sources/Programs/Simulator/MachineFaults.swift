@@ -13,7 +13,7 @@ extension Simulation {
   mutating func tellVIPs(_ host: Int) {
     // One after another: what is told of one may have the node decide about another, of which it has not been told.
     hosts[host].untold = .max
-    for vip in 0..<vipCount where setup.hasGroup && sendsChecks(host) {
+    for vip in 0..<vipCount where setup.hasGroup && setup.isGraded {
       command(host, .checks(VIPIndex(vip), checkResults))
     }
     for vip in 0..<vipCount { command(host, .vipCarrier(VIPIndex(vip), up: hasCarrier(host, vip))) }
@@ -24,8 +24,6 @@ extension Simulation {
       command(host, requirements(of: vip, at: host))
     }
   }
-
-  func sendsChecks(_ host: Int) -> Bool { setup.isGraded && (host > 0 || setup.seed % 4 > 0) }
 
   /// A group rejoins among last resorts only if their grades name the failed requirement. An eligible node ignores that bit.
   var checkResults: CheckResults { CheckResults(bad: setup.hasGroup ? .requirement(0) : []) }

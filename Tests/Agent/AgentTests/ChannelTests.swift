@@ -58,11 +58,16 @@ private final class End: Sendable {
   private let notes = Notes()
   var seen: Seen { notes.seen.withLock { $0 } }
 
-  init(_ settings: ClusterLink.Settings) throws {
+  init(_ settings: ClusterLink.Settings, level: ProtocolLevel? = .current) throws {
     let node = settings.node
     let notes = notes
     link = try ClusterLink(
-      settings, hello: { ChannelHello(node: node, version: "0", intentsDigest: 7) },
+      settings,
+      hello: {
+        var hello = ChannelHello(node: node, version: "0", intentsDigest: 7)
+        hello.level = level
+        return hello
+      },
       handler: { event in
         notes.seen.withLock {
           switch event {
@@ -109,13 +114,13 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
   }
 
   @Test(arguments: [false, true])
-  func `tries the heard path and the first one with each key`(peerIsOlder: Bool) async throws {
+  func `tries the heard path and the first one with each key`(listensOnlyOnFirst: Bool) async throws {
     let (network, second, unused) = (Network(), Network(), Network())
     var dialer = network.settings(n1, keys: [key(2), key(1)], peers: [n2])
     dialer.addresses.append(second.address(n1))
     dialer.peers[0].addresses.append(second.address(n2))
     var listener = network.settings(n2, peers: [n1])
-    if !peerIsOlder {
+    if !listensOnlyOnFirst {
       listener.addresses = [unused.address(n2), second.address(n2)]
       listener.peers[0].addresses = dialer.addresses
     }
@@ -123,6 +128,22 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
     a.link.heardPaths = [n2: [1]]
     let b = try End(listener)
     await eventually("connected") { a.link.connected == [n2] && b.link.connected == [n1] }
+  }
+
+  @Test func `knows the level of each member, and the one that all have`() async throws {
+    let (network, later) = (Network(), ProtocolLevel(rawValue: 255))
+    let a = try End(network.settings(n1, peers: [n2, n3]))
+    let b = try End(network.settings(n2, peers: [n1]), level: later)
+    await eventually("n2 is connected") { a.link.connected == [n2] && b.link.connected == [n1] }
+    #expect([n1, n2, n3].map(a.link.level) == [.current, later, .floor])
+    #expect(a.link.commonLevel == .floor && b.link.commonLevel == .current)
+    // The hello of release 0.3.0 has no level.
+    let c = try End(network.settings(n3, peers: [n1]), level: nil)
+    await eventually("n3 is connected") { a.link.connected == [n2, n3] && c.link.connected == [n1] }
+    #expect(a.link.level(of: n3) == .floor && a.link.commonLevel == .floor && c.link.level(of: n1) == .current)
+    b.link.stop()
+    await eventually("n2 is gone") { a.link.connected == [n3] }
+    #expect(a.link.level(of: n2) == .floor)
   }
 
   @Test func `carries a large document in parts, in order`() async throws {

@@ -55,6 +55,7 @@ import Testing
     service.leader = nil
     service.state = "no leader"
     service.paused = true
+    service.placement = APIPlacement(successors: ["n1", "n2"])
     let text = views.services([service])
     #expect(text.hasPrefix("db: no leader for 3 h, term 17"))
     #expect(text.contains("paused: nothing is started, stopped or promoted until you run afloat resume db\n"))

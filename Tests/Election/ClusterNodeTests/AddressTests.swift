@@ -104,13 +104,4 @@ struct AddressTests {
     }
     #expect(bench.holders() == [0] && bench.acquisitions().isEmpty)
   }
-
-  @Test("a member that does not tell of addresses, as older versions, agrees with everybody")
-  func older() {
-    var bench = bench([1, 0, 2])
-    #expect(differing(bench, 0) == [2] && differing(bench, 1) == [])
-    bench.command(0, .draining(true))
-    bench.run(.seconds(1))
-    #expect(bench.holders() == [1])
-  }
 }

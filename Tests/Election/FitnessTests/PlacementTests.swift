@@ -7,7 +7,8 @@ import Testing
 @Suite struct `A placement` {
   private func member(_ name: String, priority: UInt16 = 1, _ change: (inout Contender) -> Void = { _ in }) -> Contender
   {
-    var one = Contender(NodeName(name)!, priority: priority, isHealthy: true, grades: .ofOlderMember(isEligible: true))
+    var one = Contender(
+      NodeName(name)!, priority: priority, isHealthy: true, grades: .beforeFirstResults(isEligible: true))
     change(&one)
     return one
   }

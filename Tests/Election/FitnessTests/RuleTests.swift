@@ -37,10 +37,10 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
     #expect(!member(bad: .link).beats(member(bad: .files), ignoring: .paths))
   }
 
-  @Test func `trusts an older member with the checks that it makes itself`() {
-    #expect(Grades.ofOlderMember(isEligible: true).beats(member(bad: .ports)))
-    #expect(!Grades.ofOlderMember(isEligible: true).beats(member(bad: .link)))
-    #expect(!Grades.ofOlderMember(isEligible: false).beats(member(bad: .ports)))
+  @Test func `trusts a member without results, except for its paths`() {
+    #expect(Grades.beforeFirstResults(isEligible: true).beats(member(bad: .ports)))
+    #expect(!Grades.beforeFirstResults(isEligible: true).beats(member(bad: .link)))
+    #expect(!Grades.beforeFirstResults(isEligible: false).beats(member(bad: .ports)))
   }
 
   @Test func `always leaves a member unbeaten`() {

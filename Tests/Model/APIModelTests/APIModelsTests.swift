@@ -59,11 +59,14 @@ import Testing
   }
 
   @Test("absent optional keys are read as nothing, and unknown keys are skipped") func tolerance() throws {
-    let text = #"{"name":"web","addresses":[],"interface":"e","cause":"","quorum":"none","fence":"none","new":1}"#
+    let text =
+      #"{"name":"web","addresses":[],"interface":"e","cause":"","quorum":"none","fence":"none","new":1,"#
+      + #""eligible":[],"requires":[],"holders":[]}"#
     let vip = try JSONDecoder().decode(APIVIP.self, from: Data(text.utf8))
-    #expect(vip.holder == nil && vip.since == nil && vip.requires.isEmpty)
+    #expect(vip.holder == nil && vip.since == nil)
     let request = try JSONDecoder().decode(APIDrainRequest.self, from: Data("{}".utf8))
     #expect(request == APIDrainRequest())
+    #expect(try JSONDecoder().decode(APIInviteRequest.self, from: Data("{}".utf8)) == APIInviteRequest())
   }
 
   @Test("requests carry only what was said") func requests() throws {

@@ -66,7 +66,7 @@ def test_the_gate_is_first_in_tcx_and_outlives_its_agent(stage):
     wait_until(lambda: successor.afloat("move", "web", holder.name).returncode == 0, 20, "a move to the new agent")
     assert order(host) == "gnnn" and reaches(cluster.lan.client, cluster.vip)
 
-    # An older release knows only clsact, so nothing may stay behind.
+    # A gate that stayed behind would block the VIPs for their next owner.
     assert holder.stop() == 0
     assert [order(host, device) for device in devices] == ["nnn", "nn", "nn"]
     holder.start()

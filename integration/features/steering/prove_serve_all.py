@@ -1,8 +1,7 @@
-"""The acceptance bars of offers and `serve: all`, bridged and with ECMP. $OLDER_BIN may name the programs of the older commit."""
+"""The acceptance bars of offers and `serve: all`, bridged and with ECMP."""
 # mypy: disable-error-code="untyped-decorator"
 
 import contextlib
-import os
 import random
 import time
 from collections import Counter
@@ -16,7 +15,6 @@ from lab import Agent, wait_until
 from lab.agent import keygen
 from lab.routed import frozen, processes
 from lab.steered import SOURCES4, SOURCES6, TUNNEL_PORT, Flow, close, lost, members_of, ready_members
-from support.older_builds import OLDER_COMMIT, built
 
 NETWORKS = ["bridged", "bird"]
 
@@ -199,23 +197,6 @@ def test_no_move_goes_to_either_end_of_a_broken_link(steered: Make) -> None:
     for end in ends:
         assert ("would reset" if end.name in ready else "is not eligible") in holder.afloat("move", "web", end.name).stderr
     assert lab.holder() is holder
-
-
-def test_an_older_member_is_avoided(steered: Make) -> None:
-    programs = os.environ.get("OLDER_BIN") or built(OLDER_COMMIT)
-    lab = steered()
-    agent = lab.standbys()[0]
-    with lab.load():
-        agent.stop()
-        agent.programs = programs
-        agent.write(lab.configuration().replace(", serve: all", ""))
-        agent.start()
-        wait_until(agent.holder, 30, "the older member's view")
-        lab.settle(without=[agent])
-        time.sleep(3)
-    flows = lab.flows(200)
-    assert members_of(flows) == lab.names - {agent.name}
-    assert_kept(flows, "beside an older member")
 
 
 @pytest.mark.parametrize("network", NETWORKS)

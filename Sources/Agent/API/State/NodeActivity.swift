@@ -64,7 +64,7 @@ package struct NodeActivity: Codable, Equatable, Sendable {
   /// Both omit entries that have had no request.
   package var pools: [Counts] = []
   package var servers: [Counts] = []
-  /// `POOL/SERVER` of the servers that are neither up nor a backup there. Absent without any, and from older agents.
+  /// `POOL/SERVER` of the servers that are neither up nor a backup there. Absent without any.
   package var notUp: [String]?
 
   package init(node: String, events: [APIEvent], figures: BalancerFigures?) {

@@ -22,7 +22,7 @@ extension Verdict {
       let places: [String] = held.compactMap { vip in vip.holder.map { "\(vip.name) is on \($0)" } }
       add(
         .vipGroupApart, .vip(names[0]), "the VIPs of group \(group) are apart: \(places.joined(separator: ", "))",
-        remedy: "give all members this release and the same file; until then, use afloat move", nodes: holders.sorted())
+        remedy: "give all members the same file; until then, use afloat move", nodes: holders.sorted())
     }
   }
 }

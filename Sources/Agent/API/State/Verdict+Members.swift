@@ -13,8 +13,7 @@ extension Verdict {
     guard let voters = elector.voters else {
       return add(
         .votersNotAgreed, .voters,
-        "the voters have not agreed yet on the voter set: start all of them together, with the same cluster.members "
-          + "and an Afloat version that supports quorum")
+        "the voters have not agreed yet on the voter set: start all of them together, with the same cluster.members")
     }
     if let span = voters.missingFor {
       let names = voters.silent.map(\.text)

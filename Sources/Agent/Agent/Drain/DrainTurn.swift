@@ -104,9 +104,8 @@ extension DrainController {
     if drainQueue?.isEmpty == false { drainQueue?.removeFirst().resume() } else { drainQueue = nil }
   }
 
-  /// False also for older versions, some of which know no turns.
   private func isReporting(_ voter: NodeName) -> Bool {
-    reports[voter].map { $0.report.zoneDigest != nil && Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
+    reports[voter].map { Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
   }
 
   private func beginTurn(_ id: UInt64, _ voters: [NodeName]) async -> [Vote] {

@@ -73,7 +73,7 @@ struct Drill: ClusterReading, Sendable {
       return APIDrill(name: name, error: "\(name) has just left \(origin) (see afloat events)")
     }
     // Beside an open port, a required one may belong to a helper.
-    let servesUDP: Bool = (vip?.requiredPorts ?? []).contains { $0.isUDP && survey.openPorts?.contains($0) == true }
+    let servesUDP: Bool = (vip?.requiredPorts ?? []).contains { $0.isUDP && survey.openPorts.contains($0) }
     if baseline.open.isEmpty, !servesUDP,
       let end: Endpoint = found.refused.first(where: { vip?.requiredPorts.contains(TransportPort($0.port)) == true })
     {
@@ -125,7 +125,7 @@ struct Drill: ClusterReading, Sendable {
     baseline.responses = await responses(of: origin, at: askable.prefix(DrillProbe.maximumAskedCount).map(\.self))
       .filter { $0.value != .none }
     baseline.unproved = ports.filter { baseline.responses[$0] != .served }
-    baseline.untested = (survey.openPorts ?? []).subtracting(ports.map(\.port)).map(\.description).sorted()
+    baseline.untested = survey.openPorts.subtracting(ports.map(\.port)).map(\.description).sorted()
   }
 
   private func responses(of holder: NodeName, at ports: [VIPPort]) async -> [VIPPort: ProgramResponse] {

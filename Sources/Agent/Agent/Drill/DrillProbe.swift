@@ -39,7 +39,7 @@ struct DrillProbe: ClusterReading {
   let cluster: Cluster
   let furtherPorts: Set<UInt16>
 
-  /// Asks the members other than `holder` in turn, up to the first one that can probe. An earlier release does not respond.
+  /// Asks the members other than `holder` in turn, up to the first one that can probe.
   func ask(about vip: String, besides holder: NodeName) async -> Result {
     let others: [NodeName] = peers.connected.intersection(freshReports.keys).sorted()
     for member in ([plan.node] + others).filter({ $0 != holder }).prefix(3) {

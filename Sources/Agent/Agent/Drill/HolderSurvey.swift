@@ -8,8 +8,8 @@ internal import Primitives
 
 struct HolderSurvey: Codable, Sendable {
   var ports: Set<UInt16> = []
-  /// Programs listen on these at the VIP, whether or not the drill tests them. Nil from an earlier release.
-  var openPorts: Set<TransportPort>?
+  /// Programs listen on these at the VIP, whether or not the drill tests them.
+  var openPorts: Set<TransportPort> = []
   /// Connections by NAT or IPVS. Idle ones do not survive the VIP's return.
   var hasForwarded: Bool = false
 
@@ -18,7 +18,7 @@ struct HolderSurvey: Codable, Sendable {
   /// Programs send from higher UDP ports, and DHCP uses no VIP.
   private static let udpServerPorts: Set<UInt16> = Set<UInt16>(1..<1_024).subtracting([67, 68, 546, 547])
 
-  /// The result is empty if the holder runs an earlier release.
+  /// The result is empty if the holder does not respond.
   static func ask(about name: String, _ cluster: Cluster) async -> HolderSurvey {
     guard let holder: NodeName = cluster.controls.view.elector?.vips.first(where: { $0.name == name })?.holder else {
       return HolderSurvey()

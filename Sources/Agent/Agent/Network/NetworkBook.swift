@@ -62,7 +62,7 @@ package struct NetworkBook: Sendable {
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
     faults.livePools = sights.compactMapValues { $0.serving?.livePools }
-    let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }.filter {
+    let probes = sights.values.flatMap(\.probes).filter {
       $0.isOpen || sights[$0.member]?.unprobedPorts?.contains($0.port) != true
     }
     openPorts = [:]

@@ -190,22 +190,12 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       portGrader.grade(
         rulesOf: vip, survey, isHeld: held.contains(vip.name), mayPass: listens, plan, networkBook,
         into: &all[vip.name, default: CheckFacts()])
-      if !vip.needsBalancer, hasOlderCandidate(for: vip.name, view.elector) {
-        all[vip.name]?.advisory.formUnion(.ports)
-      }
     }
     for (vip, facts) in bindGrader.grade(vipsWithPorts, held: held, now: now) {
       all[vip, default: CheckFacts()].good.formUnion(facts.good)
       all[vip]?.faults[.listeners] = facts.faults[.listeners]
-      if hasOlderCandidate(for: vip, view.elector) { all[vip]?.advisory.formUnion(.listeners) }
     }
     if exchange(&toldFacts, with: all) != all { controls.setFacts(all, from: .serving) }
-  }
-
-  /// The rule takes the ports of an earlier release to be good, which it checks only for listeners.
-  private func hasOlderCandidate(for vip: String, _ elector: ElectorStatus?) -> Bool {
-    guard let elector, let status: VIPStatus = elector.vips.first(where: { $0.name == vip }) else { return false }
-    return !Set(status.eligible).isSubset(of: elector.grades(for: status).map(\.member))
   }
 
   /// Servers at a loopback address may run on the holder alone, unless all members serve.

@@ -1,4 +1,4 @@
-// Messages between agents about the set of voters. Versions that do not know them skip them, and do not vote.
+// Messages between agents about the set of voters.
 
 package import Primitives
 package import Quorum
@@ -20,8 +20,8 @@ package struct VotersStanding: Codable, Equatable, Sendable {
   package var promised: Ballot
   /// The longest lease that the sender's configuration asks for; nil where no VIP needs a majority.
   package var lease: TimeSpan?
-  /// See `VotersStatus.grantors`. Earlier versions do not send it.
+  /// See `VotersStatus.grantors`.
   package var grantors: [Voter]?
-  /// See `VotersState.finishedEra`. Earlier versions do not send it.
+  /// See `VotersState.finishedEra`.
   package var finishedEra: UInt32?
 }

@@ -95,7 +95,7 @@ final class ChannelLoop {
         close(connection.token, "the peer is no longer a member")
       }
       peers[name] = nil
-      link.forget(name)
+      link.setDisconnected(name, fault: nil)
     }
     for (name, addresses) in wanted { peers[name]?.addresses = addresses }
     for (name, addresses) in wanted where peers[name] == nil {
@@ -229,7 +229,7 @@ final class ChannelLoop {
   private func dial(_ name: NodeName, _ now: Instant) {
     guard var state = peers[name] else { return }
     let identity = settings.keys.identity(attempt: state.attempts, dialer: settings.node, listener: name)
-    // Each path is tried with every key. The first path keeps a turn, because an older agent listens only there.
+    // Each path is tried with every key. The first path keeps a turn, because the peer may accept connections only there.
     let heard = (link.heardPaths[name] ?? []).filter { $0 < min(state.addresses.count, settings.addresses.count) }
     let paths = heard.contains(0) ? [0] : heard + [0]
     let path = paths[state.detourAttempts / settings.keys.count % paths.count]
@@ -249,7 +249,7 @@ final class ChannelLoop {
       try register(connection)
       peers[name]?.dialing = connection.token
     } catch {
-      link.setConnected(name, fault: "\(error)")
+      link.setDisconnected(name, fault: "\(error)")
       backOff(name, now)
     }
   }
@@ -275,12 +275,12 @@ final class ChannelLoop {
     if state.dialing == token { peers[name]?.dialing = nil }
     if state.current == token {
       peers[name]?.current = nil
-      link.setConnected(name, fault: why)
+      link.setDisconnected(name, fault: why)
       // One that lasted is forgiven its earlier failures.
       if now - connection.startedAt > settings.timing.silence { peers[name]?.backOff.reset() }
       link.handler(.disconnected(name, why: why))
     } else if state.current == nil, connection.isDialer {
-      link.setConnected(name, fault: why)
+      link.setDisconnected(name, fault: why)
     }
     if connection.isDialer { backOff(name, now) }
   }
@@ -332,7 +332,7 @@ final class ChannelLoop {
       // Stay with the key that worked.
       if let attempts = peers[peer]?.attempts, attempts > 0 { peers[peer]?.attempts = attempts - 1 }
       if let older { close(older, "replaced by a new connection") }
-      link.setConnected(peer, fault: nil)
+      link.setConnected(peer, level: hello.level ?? .floor)
       link.handler(.connected(peer, hello))
     case .keepAlive: break
     case .other where connection.phase != .open: break

@@ -30,6 +30,8 @@ package struct ChannelHello: Codable, Equatable, Sendable {
   /// Software version, for people.
   package var version: String
   package var intentsDigest: UInt64
+  /// Release 0.3.0 sends none.
+  package var level: ProtocolLevel? = .current
 
   package init(node: NodeName, version: String, intentsDigest: UInt64) {
     self.node = node

@@ -72,7 +72,7 @@ package final class ClusterLink: Sendable {
 
   private struct Shared {
     var calls: [Call] = []
-    var connected: Set<NodeName> = []
+    var connected: [NodeName: ProtocolLevel] = [:]
     /// Why a peer is not connected, for `status`.
     var faults: [NodeName: String] = [:]
     var listenFault: String?
@@ -132,7 +132,19 @@ package final class ClusterLink: Sendable {
     wake.signal()
   }
 
-  package var connected: Set<NodeName> { shared.withLock { $0.connected } }
+  package var connected: Set<NodeName> { shared.withLock { Set($0.connected.keys) } }
+
+  /// By the member's hello. One that is not connected has the floor, because it may return with an earlier release.
+  package func level(of member: NodeName) -> ProtocolLevel {
+    member == first.node ? .current : shared.withLock { $0.connected[member] ?? .floor }
+  }
+
+  /// The highest level that all members are known to have, this one included.
+  package var commonLevel: ProtocolLevel {
+    shared.withLock { shared in
+      shared.peers.reduce(ProtocolLevel.current) { min($0, shared.connected[$1] ?? .floor) }
+    }
+  }
 
   package func admit(_ guests: any ChannelGuests) { shared.withLock { $0.guests.append(guests) } }
   var guests: [any ChannelGuests] { shared.withLock { $0.guests } }
@@ -147,7 +159,7 @@ package final class ClusterLink: Sendable {
         lines.append("this agent can connect to only \(Self.maximumPeerCount) of \(shared.peers.count) members")
       }
       return lines.map { Condition(.agentWarning, .agent, $0) }
-        + shared.peers.sorted().filter { !shared.connected.contains($0) }.map { peer in
+        + shared.peers.sorted().filter { shared.connected[$0] == nil }.map { peer in
           Condition(
             .agentUnreachable, .node(peer.text),
             "agent of \(peer) is not connected: \(shared.faults[peer] ?? "no contact yet")")
@@ -163,7 +175,7 @@ package final class ClusterLink: Sendable {
   func send(encoding message: some Encodable, to peer: NodeName?) -> Bool {
     guard let frame = try? ChannelFrame.frame(of: message) else { return false }
     let queued = shared.withLock { shared in
-      if let peer, !shared.connected.contains(peer) { return false }
+      if let peer, shared.connected[peer] == nil { return false }
       guard shared.calls.count < Self.maximumWaitingCallCount else { return false }
       shared.calls.append(.send(frame: frame, to: peer))
       return true
@@ -181,18 +193,13 @@ package final class ClusterLink: Sendable {
     }
   }
 
-  func setConnected(_ peer: NodeName, fault: String?) {
-    shared.withLock { shared in
-      shared.faults[peer] = fault
-      if fault == nil { shared.connected.insert(peer) } else { shared.connected.remove(peer) }
-    }
+  func setConnected(_ peer: NodeName, level: ProtocolLevel) {
+    shared.withLock { ($0.connected[peer], $0.faults[peer]) = (level, nil) }
   }
 
-  func forget(_ peer: NodeName) {
-    shared.withLock { shared in
-      shared.faults[peer] = nil
-      shared.connected.remove(peer)
-    }
+  /// Without a fault, the peer is no longer a member.
+  func setDisconnected(_ peer: NodeName, fault: String?) {
+    shared.withLock { ($0.connected[peer], $0.faults[peer]) = (nil, fault) }
   }
 
   func setListenFault(_ fault: String?) { shared.withLock { $0.listenFault = fault } }

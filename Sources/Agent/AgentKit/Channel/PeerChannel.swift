@@ -60,9 +60,9 @@ package final class PeerChannel: Sendable {
   }
 
   /// Has every other member record something. Returns those that have not.
-  package func spread(_ command: some Encodable & Sendable, except: [NodeName] = []) async -> [Unconfirmed] {
+  package func spread(_ command: some Encodable & Sendable) async -> [Unconfirmed] {
     await withTaskGroup(of: Unconfirmed?.self) { group in
-      for peer in link.peers where !except.contains(peer) {
+      for peer in link.peers {
         group.addTask {
           let answer = await self.request(command, of: peer, timeout: .seconds(5))
           if case .recorded = answer { return nil }

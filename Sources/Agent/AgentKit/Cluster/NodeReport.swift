@@ -17,7 +17,7 @@ package struct NodeReport: Codable, Equatable, Sendable {
     package var connections: Int
     /// How long neither a connection nor a new request has been seen on it.
     package var quiet: TimeSpan
-    /// Its checks call it up, and the last one passed at most this long ago. Nil otherwise, and from versions that do not tell.
+    /// Its checks call it up, and the last one passed at most this long ago. Nil otherwise.
     package var passedAgo: TimeSpan?
 
     package init(
@@ -49,42 +49,37 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var vipsRouted: [String: String]?
   /// Nil while the balancer does not serve.
   package var servers: [Server]?
-  /// By VIP: members that say to hold it besides another one, as this node's elector hears or sees. Nil from versions that do not
-  /// tell.
+  /// By VIP: members that say to hold it besides another one, as this node's elector hears or sees.
   package var rivals: [String: [NodeName]]?
-  /// Nil from versions that do not know the command `tellActivity`.
   package var network: NetworkSights?
-  /// By member: the paths on which its heartbeats are missing, although another member's arrive. Only release 0.2.0 reads this.
-  package var lostPaths: [NodeName: [Int]]?
   /// By VIP: the addresses of this node's configuration, where another member has others, of `maximumVIPCount` at most.
   package var vipAddresses: [String: [String]]?
-  /// Nodes with a drain that this node's configuration does not list as members. Nil where there are none, and from versions that
-  /// do not tell.
+  /// Nodes with a drain that this node's configuration does not list as members. Nil if there are none.
   package var formerMembers: [NodeName]?
-  /// Its part in each service. Nil from versions that know none.
+  /// Its part in each service.
   package var services: [ServiceView]?
   /// The packed `Grades` of the default route at its own address, for services without a VIP.
   package var ownRoute: UInt64?
   package var siteDuties: SiteDuties?
-  /// The cluster's keys that this node accepts, as heartbeats call them. Nil from versions that do not tell.
+  /// The cluster's keys that this node accepts, as heartbeats call them.
   package var keyIDs: [UInt32]?
-  /// Of its register of servers. Nil from versions that know no zone.
+  /// Of its register of servers.
   package var zoneDigest: UInt64?
   /// Of the certificate files of its listeners; nil without such a listener.
   package var certificateNameCount: Int?
-  /// The kernel's boot id. Nil from versions that do not know the command `reboot`.
+  /// The kernel's boot id. Empty if it cannot be read.
   package var boot: String?
-  /// Nil from versions that do not know the command `reload`.
+  /// Only release 0.3.0 reads this.
   package var reloadsJointly: Bool?
   /// Clients on the addresses of VIPs that this node holds or keeps.
   package var clientConnections: Int
   /// Those among them that the balancer does not serve, by endpoint in words.
   package var otherClients: [String: Int]?
-  /// By draining node: connections that this node has reset because the deadline had passed. Nil: none, or an older version.
+  /// By draining node: connections that this node has reset because the deadline had passed. Nil if there are none.
   package var ended: [String: Int]?
   /// This node's rolling run no longer waits for the UDP flows of these draining nodes, so every member moves them.
   package var overdue: [NodeName]?
-  /// The nodes on which this node's rolling run works now. Nil from versions that do not tell.
+  /// The nodes on which this node's rolling run works now.
   package var runTargets: [NodeName]?
   /// Set while this node has an unfinished rolling run.
   package var hasRollingRun: Bool?
@@ -92,7 +87,7 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var recoveredVoters: VotersDocument?
   /// By overdue node: the flows that this node has moved.
   package var movedFlows: [String: Int]?
-  /// Set when it is sent; older versions say nothing.
+  /// Set when it is sent.
   package var clock: Clock?
 
   package var isNamedByDNS: Bool {
@@ -136,8 +131,8 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   /// The holder of a VIP names the pools in which it finds every server down.
   package var deadPools: [String]?
   package var listeners: [ListenerProbe]?
-  /// Older members would take these for probes at a member's own address.
-  package var vipListeners: [ListenerProbe]?
+  /// Release 0.3.0 sends its probes at VIPs apart.
+  private var vipListeners: [ListenerProbe]?
   package var serving: ServingState?
   /// See `ServedPorts`.
   package var servedPorts: [Endpoint]?
@@ -170,9 +165,11 @@ package struct NetworkSights: Codable, Equatable, Sendable {
     self.claims = claims
   }
 
-  package mutating func add(_ probes: [ListenerProbe]) {
-    let (own, ofVIPs) = (probes.filter { $0.vip == nil }, probes.filter { $0.vip != nil })
-    (listeners, vipListeners) = (own.isEmpty ? nil : own, ofVIPs.isEmpty ? nil : ofVIPs)
+  package mutating func add(_ probes: [ListenerProbe]) { listeners = probes.isEmpty ? nil : probes }
+
+  package var probes: [ListenerProbe] {
+    guard ProtocolLevel.floor < .numbered else { return listeners ?? [] }
+    return (listeners ?? []) + (vipListeners ?? [])
   }
 
   package init(_ elector: ElectorStatus?, pools: [PoolStatus], usesMulticast: Bool) {

@@ -112,6 +112,8 @@ package struct ClusterStep: Sendable {
   package init(node: NodeName, intents: Intents) {
     self.intents = intents
     report = NodeReport(node: node, intentsDigest: intents.digest, draining: intents.drains.keys.sorted())
+    // Without it, release 0.3.0 refuses `reload --all`.
+    if ProtocolLevel.floor < .numbered { report.reloadsJointly = true }
   }
 }
 

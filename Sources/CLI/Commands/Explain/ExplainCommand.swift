@@ -21,7 +21,7 @@ struct ExplainCommand: ParsableCommand {
     let client = connection.client()
     let status = try client.get(Endpoints.status)
     let explainer = Explainer(
-      status, rules: try rules(client, status), events: try client.get(Endpoints.events.query(["limit": "2000"])),
+      status, rules: try client.get(Endpoints.rules), events: try client.get(Endpoints.events.query(["limit": "2000"])),
       now: .now)
     let explanation: Explanation
     do {
@@ -33,13 +33,6 @@ struct ExplainCommand: ParsableCommand {
       }
     } catch let error as APIError { throw ClientFault.refused(status: 404, error) }
     Terminal.write(connection.json ? try JSONLine.text(explanation) : explanation.text(connection.views))
-  }
-
-  private func rules(_ client: AgentClient, _ status: APIStatus) throws -> APIRules {
-    let tooOld = CommandFailure(
-      "the running agent (\(status.version)) is too old for `afloat explain` (restart the agent to upgrade it)")
-    if status.conditions.isEmpty, !(status.reasons + status.warnings).isEmpty { throw tooOld }
-    do { return try client.get(Endpoints.rules) } catch ClientFault.refused(status: 404, _) { throw tooOld }
   }
 
   private func zoneServer(_ client: AgentClient, _ status: APIStatus) throws -> APIZoneServer? {

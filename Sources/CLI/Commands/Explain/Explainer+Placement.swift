@@ -73,10 +73,8 @@ extension Explainer {
     return result
   }
 
-  /// An agent of an earlier release publishes none.
-  private func placement(of vip: APIVIP) -> APIPlacement {
-    vip.placement ?? APIPlacement(successors: vip.eligible.filter { $0 != vip.holder })
-  }
+  /// An agent publishes none while its elector is down.
+  private func placement(of vip: APIVIP) -> APIPlacement { vip.placement ?? APIPlacement(successors: []) }
 
   /// The result of the holder's failure.
   func fate(of vip: APIVIP) -> String {

@@ -19,7 +19,7 @@ struct ForgetCommand: ParsableCommand {
 
   func run() throws {
     var order = APIZoneOrder(names: names)
-    (order.by, order.force) = (Operator.name, force.field)
+    (order.by, order.force) = (Operator.name, force.force)
     guard let answer: APIZoneAnswer = try connection.order(Endpoints.forget, order) else { return }
     Terminal.write(
       "\(Words.few(answer.names)) \(answer.names.count == 1 ? "is" : "are") forgotten (removed from the zone)\n")

@@ -33,7 +33,7 @@ struct LabelCommand: ParsableCommand {
     var order = APIZoneOrder(names: names)
     order.add = add
     order.remove = remove
-    (order.by, order.force) = (Operator.name, force.field)
+    (order.by, order.force) = (Operator.name, force.force)
     guard let answer: APIZoneAnswer = try connection.order(Endpoints.label, order) else { return }
     let changes = add.map { "with label \($0)" } + remove.map { "without label \($0)" }
     Terminal.write("\(Words.few(answer.names)): now \(Words.printable(changes.joined(separator: ", ")))\n")

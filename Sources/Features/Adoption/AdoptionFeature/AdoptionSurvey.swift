@@ -123,7 +123,7 @@ package struct AdoptionSurvey: Sendable {
     var found = preflight
     found.obstacles += absent.map {
       "\($0) is not reporting "
-        + "(start its agent with the same Afloat release and with `cluster.adopt` set, or remove the node from `cluster.members`)"
+        + "(start its agent with `cluster.adopt` set, or remove the node from `cluster.members`)"
     }
     found.obstacles += unheard.filter { reports[$0] != nil }.map {
       "heartbeats cannot be exchanged with \($0) (see afloat doctor)"

@@ -11,7 +11,7 @@ package enum AlertTiming {
   static let lapse = TimeSpan.seconds(5)
   /// A node only listens for this long after its start, its own stall, or a peer's arrival.
   static let listen = TimeSpan.seconds(3)
-  /// The channel comes back later than the heartbeats, and older versions never report.
+  /// The channel comes back later than the heartbeats, and a member without `alerts:` never reports.
   static let reconnect = TimeSpan.seconds(15)
   /// The longest wait for equal ledgers.
   static let agree = TimeSpan.seconds(6)

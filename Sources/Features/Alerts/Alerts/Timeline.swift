@@ -24,7 +24,7 @@ struct Timeline: Sendable {
     return date
   }
 
-  /// Only the time of day can judge a date from the disk or from an older version. One in the future then counts as old too,
+  /// Only the time of day can judge a date from the disk. One in the future then counts as old too,
   /// so a wrong clock cannot silence a subject.
   func age(of date: Int64, _ now: AlertTime) -> TimeSpan {
     if let instant = instants[date] { return now.instant - instant }

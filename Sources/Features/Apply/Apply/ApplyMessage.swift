@@ -60,7 +60,7 @@ package struct ApplyRequest: Codable, Equatable, Sendable {
   var base: Version?
   var version: Version
   var terms: ApplyTerms
-  /// Set in a trial until all members of the run have loaded the version. Earlier releases neither send nor read it.
+  /// Set in a trial until all members of the run have loaded the version.
   var isSpreading: Bool?
 }
 

@@ -223,7 +223,7 @@ struct Coordinator: Sendable {
       if case .failed(let lines)? = responses[member]?.result { return lines.map { "\(member): \($0)" } }
       guard now >= heardAt[member, default: now] + Self.silence else { return [] }
       let needs =
-        " (check that it has the same Afloat release, `cluster.apply: yes`, the same apply.key, and free disk space)"
+        " (check that it has `cluster.apply: yes`, the same apply.key, and free disk space)"
       return ["\(member): it does not respond\(stage == .promising ? needs : "")"]
     }
     // Each member's own errors are worth a short wait.

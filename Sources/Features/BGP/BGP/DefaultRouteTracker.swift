@@ -7,7 +7,7 @@ package struct DefaultRouteTracker: Sendable {
   /// A daemon may remove a route before it adds the next best.
   private static let patience = TimeSpan.milliseconds(1_500)
 
-  package private(set) var present: Set<IPAddress.Family> = []
+  private var present: Set<IPAddress.Family> = []
   package private(set) var lost: Set<IPAddress.Family> = []
   private var missingSince: [IPAddress.Family: Instant] = [:]
 

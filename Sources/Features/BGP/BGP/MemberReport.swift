@@ -27,8 +27,6 @@ package struct MemberReport: Codable, Equatable, Sendable {
   package var leak: AddressPrefix?
   /// The unlisted addresses from which this member may send the tunnel's packets.
   package var tunnelSources: [IPAddress]?
-  /// Only release 0.2.0 reads this.
-  package var defaultRoutes: Set<IPAddress.Family>?
   /// See `ProbeTracker`.
   package var reached: [IPAddress]?
   package var unreached: [IPAddress]?

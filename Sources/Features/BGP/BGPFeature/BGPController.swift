@@ -145,7 +145,6 @@ actor BGPController: AgentPart, ClusterReading {
     probe(own, view, report, now: now)
     probes.add(to: &report)
     report.tunnelSources = tunnelSources[plan.node]
-    report.defaultRoutes = defaultRoutes.present
     let judged = own.vips.map(\.name).filter { !tracker.keepsStaleRoute($0) }
     tell(problems: judged.reduce(into: [:]) { $0[$1] = report.problem(of: $1) })
     gradeSessions()

@@ -34,7 +34,7 @@ package struct Attempt: Codable, Equatable, Sendable {
   /// The waits from the start of an interrupted order. Further interruptions count as failures, so a crash loop places four
   /// orders in its first hour. Let's Encrypt allows five failures.
   private static let waitsAfterInterruption: [Seconds] = [10, .minute, 5 * .minute]
-  /// This text is part of the protocol: older agents pass it on, whereas they would drop a new field.
+  /// This text is part of the protocol: members recognise an interruption by it.
   private static let interrupted = Outcome.failed("the order was interrupted")
 
   /// See `NameTerms.digest`.
@@ -123,17 +123,13 @@ package struct Attempt: Codable, Equatable, Sendable {
     return (startedAt, node, certainty) > (other.startedAt, other.node, other.certainty)
   }
 
-  /// The later of both attempts, with the fields that an older agent may have dropped from it. A request to replace the
-  /// certificate with the fingerprint `held` always survives.
+  /// The later of both attempts. A request to replace the certificate with the fingerprint `held` always survives.
   func merged(into known: Attempt?, held: UInt64?) -> Attempt {
     guard let known else { return self }
     let isNews = supersedes(known)
     var result = isNews ? self : known
     let other = isNews ? known : self
     if result.unwanted == nil || (held != nil && other.unwanted == held) { result.unwanted = other.unwanted }
-    if result.outcome != .issued, isNews || startedAt == known.startedAt {
-      result.interruptions = [interruptions, known.interruptions].compactMap { $0 }.max()
-    }
     return result
   }
 

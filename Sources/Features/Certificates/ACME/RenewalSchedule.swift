@@ -264,7 +264,7 @@ package struct RenewalSchedule: Sendable {
     }
   }
 
-  /// Only voters that report the name under the same terms are ranked, which leaves out agents of older versions.
+  /// Only voters that report the name under the same terms are ranked.
   /// The orderer comes first. `*.x` and `x` share the record of their challenges, and so their ranking.
   private func ranking(of name: String, _ state: NameState) -> [NodeName] {
     let own: [NodeName] = voters.contains(node) && !abstains ? [node] : []

@@ -102,7 +102,7 @@ struct ChallengeRun {
     let remedy =
       dns.own == nil
       ? "check the transfers of the DNS zone, or raise acme.dns.timeout"
-      : "see `afloat dns`, and upgrade Afloat on all nodes of all sites"
+      : "see `afloat dns`"
     return "the TXT record \(record.name) has not reached \(spread.lacking.prefix(3).joined(separator: ", ")) "
       + "within \(dns.settings.timeout.milliseconds / 1_000) s (\(remedy))"
   }

@@ -1,5 +1,5 @@
 // Voters tell each other which certificates they lack. A certificate that no voter has is no fault of any.
-// Nothing is sent while nothing is missing, and older versions skip the message.
+// Nothing is sent while nothing is missing.
 
 internal import APIModel
 internal import AgentKit
@@ -16,8 +16,8 @@ struct CertificateGaps: Sendable {
     var missing: [Item] = []
     /// The items that the sender serves and a peer lacks.
     var offered: [Item] = []
-    /// The VIPs that the sender could hold now. Only earlier releases read them.
-    var eligibleVIPs: [String] = []
+    /// Release 0.3.0 drops a report without this list, and ignores its content.
+    var eligibleVIPs: [String]? = ProtocolLevel.floor < .numbered ? [] : nil
   }
 
   /// Each list of a report leaves further items out, so that the report fits a frame of the channel.
@@ -31,13 +31,12 @@ struct CertificateGaps: Sendable {
   mutating func receive(_ report: Report, from peer: NodeName, now: Instant) { peers[peer] = (report, now) }
 
   /// Returns the report to send. `voters` are those that are alive.
-  mutating func step(voters: Set<NodeName>, eligibleVIPs: [String], now: Instant) -> Report? {
+  mutating func step(voters: Set<NodeName>, now: Instant) -> Report? {
     peers = peers.filter { voters.contains($0.key) && now - $0.value.at <= DrainProgress.freshFor }
     let wanted = Set(peers.values.flatMap(\.report.missing)).filter(coverage.serves)
     let sorted = wanted.sorted { ($0.listener, $0.name) < ($1.listener, $1.name) }
-    var report = Report(
+    let report = Report(
       missing: Array(coverage.missing.prefix(Self.maximumItems)), offered: Array(sorted.prefix(Self.maximumItems)))
-    if !wanted.isEmpty { report.eligibleVIPs = eligibleVIPs }
     offered = Set(peers.values.flatMap(\.report.offered)).union(report.offered)
     let isIdle = report == Report() && own == report
     own = report

@@ -79,10 +79,10 @@ final class CertificateKeeper: AgentPart {
     let voters = cluster.plan.cluster.members.filter { $0.role == .voter }.map(\.name)
     let counts = cluster.freshReports.filter { voters.contains($0.key) }.mapValues(\.certificateNameCount)
     comparison.withLock { [now = step.now] in $0.note(counts, now: now) }
-    compareGaps(in: cluster, isDraining: step.report.draining.contains(step.report.node), now: step.now)
+    compareGaps(in: cluster, now: step.now)
   }
 
-  private func compareGaps(in cluster: Cluster, isDraining: Bool, now: Instant) {
+  private func compareGaps(in cluster: Cluster, now: Instant) {
     let (plan, view) = (cluster.plan, context.controls.view)
     // A member that tries another configuration must not attract the VIPs by that configuration's certificates.
     let digest = plan.cluster.digest
@@ -90,11 +90,7 @@ final class CertificateKeeper: AgentPart {
       $0.name != plan.node && ($0.state == .dead || $0.configurationDigest ?? digest != digest)
     }.map(\.name)
     let voters = Set(plan.cluster.members.filter { $0.role == .voter }.map(\.name)).subtracting(apart)
-    let vips = isDraining || view.elector == nil ? [] : plan.cluster.vips.map(\.name)
-    let eligible = vips.filter { view.requirements[$0]?.allSatisfy(\.met) ?? true }
-    if let report = gaps.withLock({ $0.step(voters: voters, eligibleVIPs: eligible, now: now) }),
-      voters.contains(plan.node)
-    {
+    if let report = gaps.withLock({ $0.step(voters: voters, now: now) }), voters.contains(plan.node) {
       cluster.peers.send(CertificateGaps.Message.certificateGaps(report), to: nil)
     }
     tellObstacles()

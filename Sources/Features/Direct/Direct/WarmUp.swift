@@ -7,7 +7,7 @@ package struct WarmUp: Sendable {
 
   /// A new elector has heard all living members after this time.
   private static let listening = TimeSpan.seconds(1)
-  /// A member with a blocked channel or an older version sends no pins.
+  /// A member with a blocked channel sends no pins.
   private static let timeout = TimeSpan.seconds(5)
 
   package private(set) var phase = Phase.tables

@@ -11,10 +11,5 @@ package struct HeartbeatNetworks: Sendable {
   /// Heartbeats of several members arrive, but none on this network. With one other member, either end may be at fault.
   package func isSilent(_ network: Int) -> Bool { heard.count > 1 && !works(network) }
 
-  /// See `NodeReport.lostPaths`.
-  package var lost: [NodeName: [Int]] {
-    heard.mapValues { all in all.indices.filter { all[$0] == false && works($0) } }.filter { !$0.value.isEmpty }
-  }
-
   package func works(_ network: Int) -> Bool { heard.values.contains { $0.dropFirst(network).first == true } }
 }

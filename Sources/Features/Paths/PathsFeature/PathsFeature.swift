@@ -50,12 +50,7 @@ private final class PathController: AgentPart, ClusterReading {
     failure.withLock { if case .failure(let error) = result { $0 = "\(error)" } else { $0 = nil } }
   }
 
-  func step(_ step: inout ClusterStep) {
-    step.report.ownRoute = ownGrades.withLock { $0?.packed }
-    guard plan.cluster.interfaces.count > 1 else { return }
-    let lost: [NodeName: [Int]] = HeartbeatNetworks(of: controls.view).lost
-    step.report.lostPaths = lost.isEmpty ? nil : lost
-  }
+  func step(_ step: inout ClusterStep) { step.report.ownRoute = ownGrades.withLock { $0?.packed } }
 
   func contribute(to sources: inout APISources) {
     sources.warn(

@@ -52,8 +52,6 @@ final class Session {
   var settingsCheckAt: Instant = Instant(nanoseconds: .min)
   /// Earlier probes say nothing about the replica as it is now.
   var comparedSince = Instant(nanoseconds: .min)
-  /// By peer: whether it knew the generated names when this replica last got a permit for it.
-  var knowsNames: [NodeName: Bool] = [:]
   /// The position of a replica's replay, while WAL waits.
   var stalledReplay: Stopwatch<UInt64> = Stopwatch()
   /// Since when the replay from the archive has stood at this position.

@@ -101,7 +101,7 @@ package struct Candidacy: Hashable, Sendable {
 
   func hasUnpausedQuorum(_ voters: VoterLists) -> Bool { voters.isQuorum(Set(votes.keys).subtracting(pausedVoters)) }
 
-  /// Voters of older releases store a record without its newer fields.
+  /// A record that an older release has stored lacks the newer fields.
   var newestVote: StampedRecord? {
     func rank(_ one: StampedRecord) -> (Stamp, Int) {
       (one.stamp, [one.record.leadsSince, one.record.firstTerm].count { $0 != nil })

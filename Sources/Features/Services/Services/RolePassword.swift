@@ -1,5 +1,5 @@
 // The password with which replicas sign in. It is random, and begins with the public ID of the cluster's key under which it was
-// drawn. So every leader can tell from the record alone that a rotation has outdated it, and older voters keep that fact.
+// drawn. So every leader can tell from the record alone that a rotation has outdated it.
 
 package enum RolePassword {
   private static let randomLength: Int = 32

@@ -44,7 +44,7 @@ extension ServiceNode {
     effects.append(.remember(next))
   }
 
-  /// A later record of an older release would no longer say that the loss was accepted.
+  /// The watermark must not come back into force if a later record does not mention the accepted loss.
   mutating func dropWatermark(voidedBy record: ServiceRecord) {
     guard let watermark, !record.honours(watermark) else { return }
     self.watermark = nil

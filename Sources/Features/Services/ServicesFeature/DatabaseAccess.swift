@@ -41,7 +41,7 @@ package struct DatabaseAccess: Sendable {
     guard obstacles.isEmpty else { return obstacles }
     return lacking.map { node in
       let hasPassword: Bool =
-        views[node, service]?.database?.access.map { $0.passwordKey == key && $0.hasPassword } ?? false
+        views[node, service]?.database.map { $0.access.passwordKey == key && $0.access.hasPassword } ?? false
       return AccessObstacle(
         hasPassword
           ? "\(node) has not loaded pg_hba.conf or ended the old sessions yet"
@@ -51,14 +51,14 @@ package struct DatabaseAccess: Sendable {
 
   /// Some database is known to have a password from before this key.
   package func isOutdated(key: UInt32) -> Bool {
-    databases.contains { views[$0, service]?.database?.access?.passwordKey ?? key != key }
+    databases.contains { views[$0, service]?.database?.access.passwordKey ?? key != key }
   }
 
   /// Empty once no database admits more than the present members. A stopped one gets its rules before it starts.
   package var openDatabases: [AccessObstacle] {
     let open: [NodeName] = databases.filter { node in
       guard let view = views[node, service] else { return true }
-      return [.leader, .follower].contains(view.role) && view.database?.access?.admittedMembers != databases.count
+      return [.leader, .follower].contains(view.role) && view.database?.access.admittedMembers != databases.count
     }
     guard hasRole, !open.isEmpty else { return [] }
     return pause ?? open.map { silence(of: $0) ?? AccessObstacle("\($0) has not confirmed the change") }
@@ -78,7 +78,6 @@ package struct DatabaseAccess: Sendable {
   /// The reason why a member says nothing about the role.
   private func silence(of node: NodeName) -> AccessObstacle? {
     guard let view = views[node, service] else { return AccessObstacle("\(node) is unreachable") }
-    guard let details = view.database else { return AccessObstacle("the database on \(node) is not ready") }
-    return details.access == nil ? AccessObstacle("\(node) runs an older Afloat", needsOperator: true) : nil
+    return view.database == nil ? AccessObstacle("the database on \(node) is not ready") : nil
   }
 }

@@ -63,9 +63,7 @@ extension ServiceCoordinator {
     -> APIPauseAnswer
   {
     let name: String = request.service
-    let isOlderRelease: Bool = views[node, name].map { $0.isResuming == nil } ?? false
-    guard request.acceptLoss == true, !isOlderRelease,
-      plan.services.contains(where: { $0.name == name && $0.hasCopies })
+    guard request.acceptLoss == true, plan.services.contains(where: { $0.name == name && $0.hasCopies })
     else { return try await pauseService(request, isPaused: false) }
     while intents.pauses[name] != nil, Clock.monotonic < deadline { try await Task.sleep(for: Self.lookInterval) }
     return APIPauseAnswer(service: name, paused: intents.pauses[name] != nil, changed: false)

@@ -40,7 +40,7 @@ extension ServiceCoordinator {
     }
   }
 
-  /// The members that could take the service over from this node. Those with an older release never renounce.
+  /// The members that could take the service over from this node.
   private func rivals(for service: ServiceConfiguration) -> [String] {
     let me: NodeName = plan.node
     guard let own: ServiceView = services.views.first(where: { $0.name == service.name }),

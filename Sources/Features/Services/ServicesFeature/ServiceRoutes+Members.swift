@@ -48,7 +48,9 @@ extension ServiceRoutes {
     guard let view = NodeName(node).flatMap({ views[$0, name] }) else {
       throw Refusal(.unavailable, "\(node) is unreachable; see afloat members")
     }
-    guard view.commandsDone != nil else { throw Refusal(.conflict, "\(node) runs an older Afloat: upgrade it first") }
+    guard view.commandsDone != nil else {
+      throw Refusal(.conflict, "\(name) has not started on \(node); run `afloat services \(name)` to see why")
+    }
     if view.runsCommand, let hook = view.hook {
       throw Refusal(
         .conflict, "\(node) is busy with the hook '\(hook)'; run `afloat services \(name)` to see the progress")

@@ -1,4 +1,4 @@
-// The datagram that spreads the TXT value of an ACME challenge. Its magic differs from `SiteMessage`'s, so older agents drop it.
+// The datagram that spreads the TXT value of an ACME challenge.
 
 package import Primitives
 

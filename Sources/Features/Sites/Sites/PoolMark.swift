@@ -2,7 +2,7 @@
 
 internal import Primitives
 
-/// A Bloom filter of the pools' names, so it misses none. Zero: no pool, or a release that does not tell.
+/// A Bloom filter of the pools' names, so it misses none. Zero: no pool.
 struct PoolMark: Hashable, Sendable {
   var raw: UInt64 = 0
 

@@ -1,4 +1,4 @@
-// A report of version 2 travels in parts, each for one range of the names' hashes. Parts of different rounds combine, so a lost
+// A report travels in parts, each for one range of the names' hashes. Parts of different rounds combine, so a lost
 // datagram costs only its own part. The whole report counts as being as old as its oldest part.
 
 internal import Primitives
@@ -25,15 +25,6 @@ extension SiteReport {
     (part.names, part.votes) = ([:], [:])
     for id in ids { (part.names[id], part.votes[id]) = (names[id], votes[id]) }
     return part
-  }
-
-  /// As much as version 1 can carry, beginning with the `wanted` names.
-  func abridged(wanted: [NameID]) -> SiteReport {
-    let limit = SiteTerms.maximumNamesPerDatagram
-    guard names.count > limit || votes.count > limit else { return self }
-    var rest = Set(names.keys).union(votes.keys)
-    let ordered = wanted + rest.sorted { $0.raw < $1.raw }
-    return only(ordered.filter { rest.remove($0) != nil }.prefix(limit))
   }
 }
 

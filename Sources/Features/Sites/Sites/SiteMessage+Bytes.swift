@@ -5,9 +5,9 @@ internal import Primitives
 extension SiteMessage {
   private static let magic: UInt32 = 0x4166_5301
   private static let noSpan = UInt32.max
-  /// Begins the bytes that version 2 appends to an ask.
+  /// Precedes the range of an ask.
   private static let partMark: UInt8 = 2
-  /// In one ask of version 2, and in one move.
+  /// In one ask, and in one move.
   static let maximumListCount = 51
 
   package var bytes: [UInt8] {
@@ -23,13 +23,12 @@ extension SiteMessage {
     case .ask(let ask):
       out.put(UInt8(0))
       out.putShort(ask.lease)
-      out.put(UInt8(ask.wishes.count))
-      for wish in ask.wishes { out.put(wish.raw) }
-      guard let part = ask.part else { break }
+      // Release 0.3.0 expects a list of names here, and ignores its content.
+      out.put(UInt8(0))
       out.put(Self.partMark)
-      out.putRange(part.range)
-      out.put(UInt8(part.wishes.count))
-      for wish in part.wishes {
+      out.putRange(ask.range)
+      out.put(UInt8(ask.wishes.count))
+      for wish in ask.wishes {
         out.put(wish.name.raw)
         out.put(wish.pools.raw)
       }
@@ -47,20 +46,22 @@ extension SiteMessage {
       out.put(UInt16(list.pools.count))
       for pool in list.pools { out.put(pool) }
     case .reply(let reply):
-      out.put(UInt8(reply.report == nil ? 1 : reply.range == nil ? 2 : 3))
+      out.put(UInt8(reply.report == nil ? 1 : 3))
       out.put(reply.about.raw)
       out.putLong(reply.silence)
       out.put(reply.roundTrip.map { UInt32(clamping: $0.nanoseconds / 1_000) } ?? Self.noSpan)
-      if let range = reply.range { out.putRange(range) }
-      if let report = reply.report { Self.write(report, isPart: reply.range != nil, &out) }
+      guard let report = reply.report else { break }
+      out.putRange(reply.range)
+      Self.write(report, &out)
     }
     return out.bytes
   }
 
-  private static func write(_ report: SiteReport, isPart: Bool, _ out: inout Writer) {
+  private static func write(_ report: SiteReport, _ out: inout Writer) {
     let names = report.names.sorted { $0.key.raw < $1.key.raw }
     out.put(report.digest)
-    out.putFlags([report.isReached, report.isVersion2])
+    // Without the second flag, release 0.3.0 refuses `dns move`.
+    out.putFlags([report.isReached, ProtocolLevel.floor < .numbered])
     out.put(UInt8(report.names.count))
     for (id, name) in names {
       out.put(id.raw)
@@ -78,13 +79,10 @@ extension SiteMessage {
       out.putFlags([vote.isGrant])
       out.putShort(vote.age)
       out.putShort(vote.left)
-      if isPart { out.put(vote.pools.raw) }
+      out.put(vote.pools.raw)
     }
-    // Older versions ignore these bytes.
-    guard isPart || report.names.values.contains(where: { $0.tenure.number != 0 }) else { return }
     for (_, name) in names {
       out.put(name.tenure.number)
-      guard isPart else { continue }
       out.put(name.tenure.site?.raw ?? 0)
       out.putFlags([
         name.tenure.site != nil, name.tenure.isDisputed == true, name.isConfirmed, name.isArriving,
@@ -105,15 +103,15 @@ extension SiteMessage {
     echo = echoed.boot == 0 ? nil : echoed
     switch input.take(UInt8.self) {
     case 0:
-      var ask = Ask(lease: input.takeShort(), wishes: input.takeCount().map { _ in NameID(raw: input.take()) })
-      if input.rest.popFirst() == Self.partMark {
-        ask.part = AskPart(
-          range: input.takeRange(),
-          wishes: input.takeCount(Self.maximumListCount).map { _ in
-            Wish(name: NameID(raw: input.take()), pools: PoolMark(raw: input.take()))
-          })
+      let (lease, repeated) = (input.takeShort(), input.takeCount())
+      // Release 0.3.0 lists its first wishes twice.
+      if ProtocolLevel.floor < .numbered { for _ in repeated { _ = input.take(UInt64.self) } }
+      guard input.take(UInt8.self) == Self.partMark else { return nil }
+      let range = input.takeRange()
+      let wishes = input.takeCount(Self.maximumListCount).map { _ in
+        Wish(name: NameID(raw: input.take()), pools: PoolMark(raw: input.take()))
       }
-      body = .ask(ask)
+      body = .ask(Ask(lease: lease, range: range, wishes: wishes))
     case 4:
       var move = Move(site: SiteID(raw: input.take()), names: [:])
       for _ in input.takeCount(Self.maximumListCount) {
@@ -125,21 +123,23 @@ extension SiteMessage {
       let (mark, count) = (PoolMark(raw: input.take()), Int(input.take(UInt16.self)))
       guard count <= PoolList.maximumPoolCount else { return nil }
       body = .pools(PoolList(mark: mark, pools: (0..<count).map { _ in input.take() }))
-    case let kind where kind <= 3:
+    case let kind where kind == 1 || kind == 3:
       var reply = Reply(about: SiteID(raw: input.take()), silence: input.takeLong() ?? .zero)
       let microseconds = input.take(UInt32.self)
       reply.roundTrip = microseconds == Self.noSpan ? nil : .microseconds(Int64(microseconds))
-      if kind == 3 { reply.range = input.takeRange() }
-      if kind >= 2 { reply.report = Self.readReport(&input, isPart: kind == 3) }
+      if kind == 3 {
+        reply.range = input.takeRange()
+        reply.report = Self.readReport(&input)
+      }
       body = .reply(reply)
     default: return nil
     }
     if input.isBroken || stamp.time.nanoseconds < 0 || echoed.time.nanoseconds < 0 { return nil }
   }
 
-  private static func readReport(_ input: inout Input, isPart: Bool) -> SiteReport {
+  private static func readReport(_ input: inout Input) -> SiteReport {
     let (digest, marks) = (input.take(UInt64.self), input.take(UInt8.self))
-    var report = SiteReport(digest: digest, isReached: marks & 1 != 0, isVersion2: marks & 2 != 0)
+    var report = SiteReport(digest: digest, isReached: marks & 1 != 0)
     for _ in input.takeCount() {
       let (id, health, flags) = (NameID(raw: input.take()), SiteHealth(code: input.take()), input.take(UInt8.self))
       report.names[id] = NameReport(
@@ -150,20 +150,17 @@ extension SiteMessage {
     for _ in input.takeCount() {
       let (id, site, flags) = (NameID(raw: input.take()), SiteID(raw: input.take()), input.take(UInt8.self))
       report.votes[id] = Vote(site: site, age: input.takeShort(), left: input.takeShort(), isGrant: flags & 1 != 0)
-      if isPart { report.votes[id]?.pools.raw = input.take() }
+      report.votes[id]?.pools.raw = input.take()
     }
-    let hasNumbers = isPart || input.rest.count >= 2 * report.names.count
     for (id, var name) in report.names.sorted(by: { $0.key.raw < $1.key.raw }) {
-      let number: UInt16 = hasNumbers ? input.take() : 0
+      let number = input.take(UInt16.self)
       name.tenure = Tenure(number: number, isOwn: number != 0 && name.tenure.isOwn)
-      if isPart {
-        let (site, flags) = (SiteID(raw: input.take()), input.take(UInt8.self))
-        if number != 0, flags & 1 != 0 { name.tenure.site = site }
-        if flags & 2 != 0 { name.tenure.isDisputed = true }
-        if flags & 64 != 0 { name.tenure.isLost = true }
-        (name.isConfirmed, name.isArriving) = (flags & 4 != 0, flags & 8 != 0)
-        (name.portFault, name.pools.raw) = (PortFault(rawValue: flags >> 4 & 3), input.take())
-      }
+      let (site, flags) = (SiteID(raw: input.take()), input.take(UInt8.self))
+      if number != 0, flags & 1 != 0 { name.tenure.site = site }
+      if flags & 2 != 0 { name.tenure.isDisputed = true }
+      if flags & 64 != 0 { name.tenure.isLost = true }
+      (name.isConfirmed, name.isArriving) = (flags & 4 != 0, flags & 8 != 0)
+      (name.portFault, name.pools.raw) = (PortFault(rawValue: flags >> 4 & 3), input.take())
       report.names[id] = name
     }
     return report

@@ -54,8 +54,6 @@ struct SiteReport: Equatable, Sendable {
   var isReached = false
   var names: [NameID: NameReport] = [:]
   var votes: [NameID: Vote] = [:]
-  /// Its site has sent it in version 2.
-  var isVersion2 = false
 }
 
 package struct SiteMessage: Equatable, Sendable {
@@ -65,22 +63,16 @@ package struct SiteMessage: Equatable, Sendable {
     var time: Instant
   }
 
+  /// It asks about the names of one range.
   struct Ask: Equatable, Sendable {
-    var lease = TimeSpan.zero
-    /// For a voter of version 1.
-    var wishes: [NameID] = []
-    var part: AskPart?
+    var lease: TimeSpan
+    var range: NameRange
+    var wishes: [Wish]
   }
 
   struct Wish: Equatable, Sendable {
     var name: NameID
     var pools = PoolMark()
-  }
-
-  /// Version 2 asks about the names of one range.
-  struct AskPart: Equatable, Sendable {
-    var range: NameRange
-    var wishes: [Wish] = []
   }
 
   /// An operator's command on its way to the speaker of `site`.
@@ -97,8 +89,8 @@ package struct SiteMessage: Equatable, Sendable {
     var roundTrip: TimeSpan?
     /// Nil: that site has not been heard.
     var report: SiteReport?
-    /// In version 2, the report has only the names of this range.
-    var range: NameRange?
+    /// The report has only the names of this range.
+    var range = NameRange.allNames
   }
 
   /// Without `indirect`, release builds of Swift 6.3 give this enum one size here and another in importing rooms.

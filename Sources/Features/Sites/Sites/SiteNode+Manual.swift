@@ -43,8 +43,7 @@ extension SiteNode {
     else { return false }
     return report.names.contains {
       claims[$0] == nil && ($1.isActive || $1.tenure.isOwn)
-        && (mayShare($1.pools, at: site, with: name, now) || $1.pools == PoolMark() && name.pools.ids.isEmpty
-          || !report.isVersion2)
+        && (mayShare($1.pools, at: site, with: name, now) || $1.pools == PoolMark() && name.pools.ids.isEmpty)
     }
   }
 

@@ -51,8 +51,6 @@ package struct SiteLink: Sendable {
   package var silence: TimeSpan?
   /// Of its terms; nil unless it is heard.
   package var digest: UInt64?
-  /// It is heard, and runs an older release.
-  package var speaksOnlyVersion1: Bool
 }
 
 extension SiteNode {
@@ -61,8 +59,7 @@ extension SiteNode {
     return SiteLink(
       presence: presence, roundTrip: presence.isHeard ? contact?.roundTrip : nil,
       silence: contact.flatMap { $0.report == nil ? nil : now - $0.heardAt },
-      digest: presence.isHeard ? contact?.report?.digest : nil,
-      speaksOnlyVersion1: presence.isHeard && contact?.report?.isVersion2 == false && (site != terms.own || !isSpeaker))
+      digest: presence.isHeard ? contact?.report?.digest : nil)
   }
 
   /// For the witness, which knows names only from reports: those that are unhealthy at `site`, in conflict, or active nowhere.

@@ -42,10 +42,6 @@ extension SiteNode {
     if wasOwn, !claim.tenure.isOwn { claim.standsInUntil = claim.restoredUntil.take() }
     // A site that has heard all others knows that its tenure is the newest.
     if all.allSatisfy(\.presence.isHeard) { claim.restoredUntil = nil }
-    // An older version does not count its tenure.
-    if others.contains(where: { $0.isActive && $0.tenure.number == 0 && !$0.standsIn }), !claim.wants {
-      claim.tenure.end()
-    }
     if let owner = others.first(where: { $0.tenure.isOwn && !$0.tenure.isOlder(than: claim.tenure) }) {
       if owner.health == .stopping {
         claim.standsInUntil = now + SiteTerms.restartWindow
@@ -62,7 +58,7 @@ extension SiteNode {
     claims[name.id] = claim
   }
 
-  /// The site of the newest tenure among those that are heard. A version without tenures goes by `prefer` alone, and two sites
+  /// The site of the newest tenure among those that are heard. A site that knows no tenure goes by `prefer` alone, and two sites
   /// that each vote for themselves would get no majority.
   static func owner(among all: [Candidate]) -> Candidate? {
     if all.contains(where: { $0.isFit && $0.report.wants && $0.report.tenure.number == 0 }) { return nil }

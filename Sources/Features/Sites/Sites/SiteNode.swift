@@ -111,7 +111,7 @@ package struct SiteNode: Sendable {
       // Without a fresh echo the ask may be a recording, so it gets no vote.
       return replies(to: message, ask, isFresh: echo != nil, now)
     case .move(let move):
-      if isSpeaker, echo != nil, !terms.speaksOnlyVersion1 { take(move, fromMember: message.from == terms.own, now) }
+      if isSpeaker, echo != nil { take(move, fromMember: message.from == terms.own, now) }
       return []
     case .pools(let list):
       if let echo { take(list, from: message.from, asked: echo.time, now) }
@@ -120,9 +120,9 @@ package struct SiteNode: Sendable {
       guard var asked = echo?.time, isSpeaker != (message.from == terms.own), let known = contacts[reply.about],
         !isSpeaker || reply.about == message.from
       else { return [] }
-      if let range = reply.range, let report = reply.report {
-        let part = ReportParts.Part(range: range, report: report, asked: asked, boot: message.stamp.boot)
-        if isSpeaker, asked > known.asked, range != .allNames { contacts[reply.about]?.ticket = message.stamp }
+      if let report = reply.report {
+        let part = ReportParts.Part(range: reply.range, report: report, asked: asked, boot: message.stamp.boot)
+        if isSpeaker, asked > known.asked, reply.range != .allNames { contacts[reply.about]?.ticket = message.stamp }
         guard let whole = parts[reply.about, default: .init()].add(part, known: known.asked, terms: terms, now: now)
         else { return [] }
         (reply.report, asked) = (whole.report, whole.asked)
@@ -142,29 +142,23 @@ package struct SiteNode: Sendable {
       from: terms.own, to: site, stamp: .init(boot: boot, time: now), echo: contacts[site]?.ticket, body: body)
   }
 
-  /// Each ask is valid in both versions, and the other side replies in the newest one that it knows.
   private func asks(_ site: SiteID, _ now: Instant) -> [SiteMessage] {
     let names = isSpeaker && terms.needsMajority ? terms.names.map(\.id) : []
-    func wanted(_ names: [NameID]) -> [NameID] { names.filter { claims[$0]?.wants == true } }
-    var ask = SiteMessage.Ask(
-      lease: terms.deadAfter, wishes: Array(wanted(names).prefix(SiteTerms.maximumNamesPerDatagram)))
-    if terms.speaksOnlyVersion1 { return [message(.ask(ask), to: site, now)] }
     return NameRange.allNames.divided(names, size: SiteMessage.maximumListCount).map { range, names in
-      ask.part = .init(
-        range: range, wishes: wanted(names).map { .init(name: $0, pools: claims[$0]?.pools ?? PoolMark()) })
-      return message(.ask(ask), to: site, now)
+      let wishes = names.filter { claims[$0]?.wants == true }.map {
+        SiteMessage.Wish(name: $0, pools: claims[$0]?.pools ?? PoolMark())
+      }
+      return message(.ask(.init(lease: terms.deadAfter, range: range, wishes: wishes)), to: site, now)
     }
   }
 
   private mutating func replies(to message: SiteMessage, _ ask: SiteMessage.Ask, isFresh: Bool, _ now: Instant)
     -> [SiteMessage]
   {
-    let part = terms.speaksOnlyVersion1 ? nil : ask.part
-    let granted = (part?.wishes ?? ask.wishes.map { .init(name: $0) }).filter {
+    let granted = ask.wishes.filter {
       isFresh && terms.needsMajority && voter.grant($0.name, $0.pools, to: message.from, lease: ask.lease, now: now)
     }.map(\.name)
     var report = ownReport(now)
-    report.isVersion2 = part != nil
     for name in granted { report.votes[name]?.isGrant = true }
     var replies: [SiteMessage.Reply] = []
     if message.from == terms.own {
@@ -173,26 +167,19 @@ package struct SiteNode: Sendable {
       }
     }
     replies.append(.init(about: terms.own, report: report))
-    replies = replies.flatMap { datagrams(of: $0, range: part?.range, for: message.from, granted: granted) }
+    replies = replies.flatMap { datagrams(of: $0, range: ask.range) }
     // A recorded ask with a forged source must not draw a whole report. One part gives a living site its fresh echo.
     let count = isFresh || message.from == terms.own ? replies.count : 1
-    let lists = isFresh && part?.range.lowerBound == 0 ? ownPoolLists(for: message.from, now) : []
+    let lists = isFresh && ask.range.lowerBound == 0 ? ownPoolLists(for: message.from, now) : []
     return (lists.map(SiteMessage.Body.pools) + replies.prefix(count).map(SiteMessage.Body.reply)).map {
       SiteMessage(
         from: terms.own, to: message.from, stamp: .init(boot: boot, time: now), echo: message.stamp, body: $0)
     }
   }
 
-  private func datagrams(of reply: SiteMessage.Reply, range: NameRange?, for site: SiteID, granted: [NameID])
-    -> [SiteMessage.Reply]
-  {
+  private func datagrams(of reply: SiteMessage.Reply, range: NameRange) -> [SiteMessage.Reply] {
     guard let report = reply.report else { return [reply] }
     var reply = reply
-    guard let range else {
-      let own = terms.names.map(\.id)
-      reply.report = report.abridged(wanted: granted + own.filter { contacts[site]?.report?.names[$0] != nil } + own)
-      return [reply]
-    }
     return range.divided(Array(report.names.keys) + report.votes.keys, size: terms.namesPerPart).map { range, names in
       (reply.range, reply.report) = (range, report.only(names))
       return reply

@@ -17,7 +17,7 @@ package struct NameID: Hashable, Sendable {
 package struct SiteTerms: Equatable, Sendable {
   /// A voter makes no further promise.
   package static let maximumNameCount = 256
-  /// A report with more in one datagram is dropped. Version 1 of the link has only one datagram.
+  /// A report with more in one datagram is dropped.
   package static let maximumNamesPerDatagram = 32
   /// A voter refuses longer leases, so a restart needs no record of its promises.
   package static let longestLease = TimeSpan.seconds(4)
@@ -60,9 +60,7 @@ package struct SiteTerms: Equatable, Sendable {
   package var names: [Name]
   /// Covers the settings that all sites should share.
   package var digest: UInt64 = 0
-  /// Tests and the simulator play an older release with this.
-  package var speaksOnlyVersion1 = false
-  /// So many names with their promises fill a datagram of version 2. The simulator has fewer, to get many parts cheaply.
+  /// So many names with their promises fill a datagram. The simulator has fewer, to get many parts cheaply.
   package var namesPerPart = 19
   package var plantedFault: SiteFault?
 

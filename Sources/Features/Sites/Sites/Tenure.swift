@@ -5,7 +5,7 @@ package struct Tenure: Codable, Equatable, Sendable {
   package private(set) var number: UInt16 = 0
   /// The name was last active at this site.
   package private(set) var isOwn = false
-  /// The site of this tenure. Nil where only an older version has told of it.
+  /// The site of this tenure. Nil if it is unknown.
   package internal(set) var site: SiteID?
   /// Two sites have begun this tenure of a manual name. It is true or nil, as older files lack it.
   package internal(set) var isDisputed: Bool?
@@ -55,7 +55,7 @@ package struct Tenure: Codable, Equatable, Sendable {
     if unaware == [] { unaware = nil }
   }
 
-  /// Fills in the site, which older versions give only as `isOwn`.
+  /// Fills in the site, which older files give only as `isOwn`.
   func told(by teller: SiteID) -> Tenure {
     var tenure = self
     if isOwn, site == nil { tenure.site = teller }

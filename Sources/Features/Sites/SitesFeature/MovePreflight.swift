@@ -9,8 +9,6 @@ internal import Sites
 struct MovePreflight {
   let plan: SitePlan
   let shown: APIDNS
-  /// These speak only version 1 of the link, which has no moves.
-  let olderSites: [String]
   /// The names whose active site would give them back to a site that is restarting.
   let standIns: Set<String>
 
@@ -84,7 +82,6 @@ struct MovePreflight {
   }
 
   private func obstacle(_ name: DNSConfiguration.Name, _ state: APIDNS.Name, _ site: String) -> String? {
-    if let older = olderSites.first { return "\(older) runs a release of Afloat without `dns move` (upgrade it)" }
     if let other = state.movingTo, other != site { return "it is moving to \(other) (wait for that move to finish)" }
     if let new = state.candidates.first(where: { $0.site == site && $0.health != .fit }) {
       return SitePicture.words(new)

@@ -11,12 +11,10 @@ internal import Synchronization
 
 final class NameMover: Sendable {
   private let command = Mutex<([NameID], SiteID)?>(nil)
-  private let olderSites = Mutex<[String]>([])
   private let standIns = Mutex<Set<String>>([])
   private let isBusy = Atomic(false)
 
   func takeCommand() -> ([NameID], SiteID)? { command.withLock { $0.take() } }
-  func noteOlderSites(_ sites: [String]) { olderSites.withLock { $0 = sites } }
 
   func noteStandIns(_ names: [DNSConfiguration.Name], _ standings: [NameStanding]) {
     let found = zip(names, standings).filter { $1.candidates.contains { $0.report.isActive && $0.report.standsIn } }
@@ -26,9 +24,7 @@ final class NameMover: Sendable {
 
   func move(_ request: APIDNSMoveRequest, _ keeper: SiteKeeper) async throws -> APIDNSMove {
     let (plan, shown) = try keeper.running()
-    let result = try MovePreflight(
-      plan: plan, shown: shown, olderSites: olderSites.withLock { $0 }, standIns: standIns.withLock { $0 }
-    ).check(request)
+    let result = try MovePreflight(plan: plan, shown: shown, standIns: standIns.withLock { $0 }).check(request)
     guard request.check != true else { return result }
     guard !result.moved.isEmpty else { return try await stored(result, keeper) }
     guard !isBusy.exchange(true, ordering: .relaxed) else {

@@ -104,7 +104,7 @@ struct NoteLink {
 
   /// By name.
   func obstacles(_ plan: SitePlan, now: Instant) -> [String: NameFitness.Judgement] {
-    // A new speaker must not take a name just before the first replies. Older agents never reply.
+    // A new speaker must not take a name just before the first replies.
     let since = askingSince ?? now
     let isEarly = now - since < plan.dns.deadAfter / 2 && !exchange.hasAllReplies(since: since, plan.terms)
     var found: [String: NameFitness.Judgement] = [:]

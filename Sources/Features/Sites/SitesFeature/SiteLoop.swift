@@ -309,8 +309,6 @@ final class SiteLoop {
     updates.describe(in: &shown, plan, keeper, now: now)
     let closed = nameServers.problems(plan.dns, shown, isSpeaker: running.node.isSpeaker, now: now)
     if !closed.isEmpty { shown.recordProblems = (shown.recordProblems ?? []) + closed }
-    keeper.mover.noteOlderSites(
-      plan.dns.sites.map(\.name).filter { running.node.link(to: SiteID($0), now: now).speaksOnlyVersion1 })
     keeper.mover.noteStandIns(plan.dns.names, standings)
     keeper.portWarnings.withLock { [warnings = dynamic.portWarnings] in $0 = warnings }
     keeper.certificateGap.withLock { [gap = notes.condition(plan, now: now)] in $0 = gap }

@@ -59,9 +59,6 @@ struct SitePicture {
           "its configuration differs from this site's: compare the DNS names and their `prefer`, `ttl`, "
           + "`failover`, `failback` and `last_resort`"
       }
-      if link.speaksOnlyVersion1, plan.dns.names.count > SiteTerms.maximumNamesPerDatagram {
-        shown.fault = "its release of Afloat supports only \(SiteTerms.maximumNamesPerDatagram) DNS names (upgrade it)"
-      }
     } else if link.presence == .silent {
       shown.fault =
         faults.hint(of: SiteID(name), now)

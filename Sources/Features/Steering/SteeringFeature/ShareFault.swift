@@ -2,11 +2,10 @@
 
 package import Primitives
 
-/// If only some members may give up their shares, the lower values go first. Reports carry these values.
+/// If only some members may give up their shares, the lower values go first. Reports carry these values, so none may change.
 package enum ShareFault: UInt8, CaseIterable, Sendable {
-  /// Only release 0.2.0 reports this one.
-  case deadPool
-  case packetLoss, brokenLink
+  case packetLoss = 1
+  case brokenLink
   /// The other end of the link has given up its share, and still has connections.
   case otherEndOfLink
   case failingHandshakes
@@ -14,7 +13,7 @@ package enum ShareFault: UInt8, CaseIterable, Sendable {
   /// Counters and the members' reports lag behind each other.
   fileprivate var delay: TimeSpan {
     switch self {
-    case .deadPool, .packetLoss: .zero
+    case .packetLoss: .zero
     case .brokenLink, .otherEndOfLink: .milliseconds(500)
     case .failingHandshakes: .milliseconds(2_500)
     }
@@ -22,7 +21,6 @@ package enum ShareFault: UInt8, CaseIterable, Sendable {
 
   var cause: String {
     switch self {
-    case .deadPool: "it reaches no server of a pool that other members reach"
     case .packetLoss: "it keeps losing packets, unlike other members"
     case .brokenLink, .otherEndOfLink: "its tunnel to another standby fails"
     case .failingHandshakes: "many connection attempts fail there, but not on other members"
@@ -31,7 +29,6 @@ package enum ShareFault: UInt8, CaseIterable, Sendable {
 
   var remedy: String {
     switch self {
-    case .deadPool: "run afloat pools on that node"
     case .packetLoss: "check its link; afloat members shows the loss"
     case .brokenLink, .otherEndOfLink: "repair that link"
     case .failingHandshakes: "check its firewall, its routes, and whether the network lets it send from the VIP"

@@ -13,8 +13,6 @@ package struct SteeringReport: Codable, Equatable, Sendable {
     package var connections: UInt32 = 0
     /// The connections that reached the balancer in the time of `accepted`. Nil if the two cannot be compared.
     package var completed: UInt32?
-    /// The VIP's families in which this member has no default route. Only release 0.2.0 reads this.
-    package var unrouted: [IPAddress.Family]?
     /// A `ShareFault`. It is a number, so that a later version can add values.
     package var fault: UInt8?
 

@@ -16,7 +16,6 @@ struct SteeringReporter {
   private var completed: [String: RecentCount] = [:]
   /// By VIP: the last time at which this member's SYNs included those for ports without a listener.
   private var heldAt: [String: Instant] = [:]
-  private var unrouted: [String: [IPAddress.Family]] = [:]
   private var sources: [IPAddress] = []
   private var routesDueAt = Instant(nanoseconds: 0)
   private var throttled = RecentCount()
@@ -41,7 +40,7 @@ struct SteeringReporter {
     completed = completed.filter { status.vips[$0.key] != nil }
     heldAt = heldAt.filter { now - $0.value <= RecentCount.window }
     if now >= routesDueAt {
-      (unrouted, routesDueAt) = (Self.unroutedFamilies(plan), now + Self.routeInterval)
+      routesDueAt = now + Self.routeInterval
       sources = TunnelSources.find(
         towards: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.flatMap(\.addresses),
         except: plan.cluster.members.flatMap(\.addresses) + plan.cluster.vips.flatMap(\.addresses).map(\.address))
@@ -55,7 +54,6 @@ struct SteeringReporter {
       one.accepted = UInt32(clamping: accepted[vip.name, default: .init()].growth(to: seen.acceptedCount, now: now))
       let listeners = Self.listeners(at: vip, plan, view)
       one.connections = UInt32(clamping: listeners.reduce(0) { $0 + $1.connections })
-      one.unrouted = unrouted[vip.name]
       if election?.role == .holder { heldAt[vip.name] = now }
       let total = listeners.reduce(0) { $0 + $1.accepted + $1.refused }
       let growth = completed[vip.name, default: .init()].growth(to: total, now: now)
@@ -88,17 +86,6 @@ struct SteeringReporter {
     let bare = plan.cluster.vips.first { $0.handover == .offers && status.vips[$0.name] == nil }
     return gate?.steeringProblem ?? bare.map { "the kernel gate does not guard VIP \($0.name)" }
       ?? (status.hasTunnel ? nil : "the device \(SteeringTunnel.device) is missing or down")
-  }
-
-  /// With BGP, the routers may offer specific routes only.
-  private static func unroutedFamilies(_ plan: ClusterPlan) -> [String: [IPAddress.Family]] {
-    plan.cluster.vips.filter { $0.servers == .all && $0.announcement != .bgp }.reduce(into: [:]) { all, vip in
-      let sources = [IPAddress.Family.v4, .v6].compactMap { family in
-        vip.addresses.first { $0.address.family == family }?.address
-      }
-      let families = sources.filter(DefaultRoute.isMissing).map(\.family)
-      if !families.isEmpty { all[vip.name] = families }
-    }
   }
 
   /// The kernel's table would tell a listener's addresses apart, but is too large to read all the time.

@@ -108,7 +108,7 @@ package struct ServerRecord: Codable, Equatable, Sendable {
   package var address: Stamped<IPAddress?>
   /// Set if the last write of `address` has undone a move to this other address. It shares that write's stamp.
   package private(set) var rival: IPAddress?
-  /// Set if the last write of `address` has removed the server. An earlier release sees only a server without an address.
+  /// Set if the last write of `address` has removed the server.
   package private(set) var kept: Kept?
   package var facts: Stamped<ServerFacts>
   package var drain: Stamped<DrainIntent?>
@@ -141,8 +141,6 @@ package struct ServerRecord: Codable, Equatable, Sendable {
     joined = min(joined, other.joined)
     labels.merge(other.labels)
     if other.address.stamp > address.stamp { (rival, kept) = (other.rival, other.kept) }
-    // An earlier release passes the write on without this field.
-    if other.address.stamp == address.stamp { kept = kept ?? other.kept }
     address.merge(other.address)
     facts.merge(other.facts)
     drain.merge(other.drain)

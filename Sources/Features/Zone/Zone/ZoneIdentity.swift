@@ -19,7 +19,7 @@ package struct Invitation: Equatable, Sendable {
     self.labels = labels
   }
 
-  /// The nonce of an invitation that replaces one server. An older member takes it for an ordinary one, and keeps the name taken.
+  /// The nonce of an invitation that replaces one server.
   package static func nonce(replacing serial: Serial) -> String { "r" + serial.description.prefix(11) }
 
   func replaces(_ serial: Serial) -> Bool { nonce == Self.nonce(replacing: serial) }

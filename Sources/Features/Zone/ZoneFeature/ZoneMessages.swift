@@ -57,7 +57,7 @@ enum CoreMessage: Codable, Sendable {
   case warning(words: String)
   case reboot
   /// The last message. `isFinal`: the server has to join again. `isLockedOut`: it keeps calling until then, so that the status
-  /// names it. An earlier release discards the key instead.
+  /// names it.
   case dismissed(words: String, isFinal: Bool, isTemporary: Bool? = nil, isLockedOut: Bool? = nil)
 }
 

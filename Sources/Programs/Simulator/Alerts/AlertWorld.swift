@@ -8,7 +8,7 @@ package struct AlertWorld {
     package let name: NodeName
     package var isUp = true
     package var isFrozen = false
-    /// False for an older version, or a file without `alerts:`.
+    /// False for a file without `alerts:`.
     package var hasAlerts = true
     package var reachesReceiver = true
     /// Nodes of different sides hear nothing of each other.

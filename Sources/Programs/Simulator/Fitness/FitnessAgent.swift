@@ -17,8 +17,8 @@ struct FitnessAgent {
   private static let immediate: Checks = [.requirements, .sessions, .steering, .uplink]
   static let ticksPerRound: Int = 40
 
-  /// An agent of an earlier release sends no results.
-  let isOlder: Bool
+  /// For so many more rounds, its elector is eligible and has no results of checks.
+  var silentRounds: Int
   let phase: Int
   /// Its results are one round old.
   let isLate: Bool
@@ -28,8 +28,9 @@ struct FitnessAgent {
   private var deafRounds: Int = 0
   private var previous: CheckResults = CheckResults()
 
-  init(isOlder: Bool, random: inout SeededRandom) {
-    (self.isOlder, phase, isLate) = (isOlder, Int(random.below(UInt64(Self.ticksPerRound))), random.chance(1, in: 3))
+  init(silentRounds: Int, random: inout SeededRandom) {
+    self.silentRounds = silentRounds
+    (phase, isLate) = (Int(random.below(UInt64(Self.ticksPerRound))), random.chance(1, in: 3))
   }
 
   /// `passing` are faults that show only in this round.

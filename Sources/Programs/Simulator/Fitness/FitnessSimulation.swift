@@ -34,15 +34,13 @@ package struct FitnessSimulation: ~Copyable {
 
   private init(seed: UInt64, fault: FitnessFault?) {
     var random: SeededRandom = SeededRandom(seed: seed)
-    let (count, isMixed, failsBack): (Int, Bool, Bool) = (
+    let (count, hasSlowStarter, failsBack): (Int, Bool, Bool) = (
       2 + Int(random.below(4)), random.chance(1, in: 4), random.chance(1, in: 3)
     )
-    agents = (0..<count).map { FitnessAgent(isOlder: isMixed && $0 == 0, random: &random) }
+    agents = (0..<count).map { FitnessAgent(silentRounds: hasSlowStarter && $0 == 0 ? 4 : 0, random: &random) }
     cluster = FitnessCluster(count: count, failback: failsBack ? .atOnce : .never, random: &random)
     (self.random, hasFailback, planted) = (random, failsBack, fault)
   }
-
-  private var isMixed: Bool { agents[0].isOlder }
 
   private mutating func pick() -> Int { Int(random.below(UInt64(cluster.count))) }
 
@@ -51,7 +49,7 @@ package struct FitnessSimulation: ~Copyable {
     case 0: strikeAll(check)
     case 1: cutOff()
     case 4: followVIP()
-    case 5 where !isMixed: loseSessions()
+    case 5: loseSessions()
     case 6: strikeSome([check, .steering, .uplink])
     default: strikeSome([check, isLast ? .pools : .requirement(1)])
     }
@@ -60,15 +58,14 @@ package struct FitnessSimulation: ~Copyable {
   }
 
   private mutating func strikeSome(_ checks: [Checks]) {
-    let shared: Checks = !isMixed && random.chance(1, in: 3) ? .requirement(0) : []
-    for host in agents.indices where !agents[host].isOlder {
+    let shared: Checks = random.chance(1, in: 3) ? .requirement(0) : []
+    for host in agents.indices {
       agents[host].faults = shared
       for check in checks where random.chance(1, in: 3) { agents[host].faults.insert(check) }
       cluster.note("n\(host + 1) has the faults \(String(agents[host].faults.rawValue, radix: 16))")
     }
     let healthy: [Int] = agents.indices.filter { agents[$0].faults == shared }
-    // Nothing shows that an older member's paths are any better.
-    expectService(by: healthy.contains { !agents[$0].isOlder } ? healthy : Array(agents.indices), after: 10)
+    expectService(by: healthy.isEmpty ? Array(agents.indices) : healthy, after: 10)
   }
 
   private mutating func strikeAll(_ check: Checks) {
@@ -100,20 +97,20 @@ package struct FitnessSimulation: ~Copyable {
 
   private mutating func cutOff() {
     let host: Int = pick()
-    (cluster.deaf, cluster.mute) = ([host], isMixed || random.chance(1, in: 2) ? [host] : [])
+    (cluster.deaf, cluster.mute) = ([host], random.chance(1, in: 2) ? [host] : [])
     cluster.note("n\(host + 1) is deaf\(cluster.mute.isEmpty ? "" : " and mute")")
     expectService(by: agents.indices.filter { $0 != host }, after: 7)
     let incumbent: Int? = cluster.lastAnnouncer
     repair()
     pass(seconds: 3)
     expect(
-      isMixed || hasFailback || cluster.responders == [incumbent],
+      hasFailback || cluster.responders == [incumbent],
       "INCUMBENT: the return of n\(host + 1) has moved the VIP")
   }
 
   /// As in a firewall's reload, the link still carries frames, so the agent notices nothing.
   private mutating func deafenStandby(seconds: Int) {
-    guard !isMixed, let holder: Int = cluster.responders.first else { return }
+    guard let holder: Int = cluster.responders.first else { return }
     let standby: Int = (holder + 1) % cluster.count
     cluster.note("n\(standby + 1) drops all heartbeats")
     cluster.filtered = [standby]
@@ -130,7 +127,7 @@ package struct FitnessSimulation: ~Copyable {
   /// The last episode, among members with lasting and remembered faults.
   private mutating func loseHolder() {
     let checks: [Checks] = [.link, .route(.v4), .pools, .requirement(0), .requirement(1)]
-    for host in agents.indices where !agents[host].isOlder {
+    for host in agents.indices {
       agents[host].faults = Checks(checks.filter { _ in random.chance(1, in: 4) })
     }
     pass(seconds: 14)
@@ -184,7 +181,11 @@ package struct FitnessSimulation: ~Copyable {
           cluster.responders.contains(host) ? holdersFaults : [], cluster.deaf.contains(host)
         )
         let results: CheckResults = agents[host].round(passing: passing, isDeaf: isDeaf, planted: planted)
-        if !agents[host].isOlder { cluster.command(host, .checks(VIPIndex(0), results)) }
+        if agents[host].silentRounds > 0 {
+          agents[host].silentRounds -= 1
+        } else {
+          cluster.command(host, .checks(VIPIndex(0), results))
+        }
         cluster.command(
           host, .requirements(VIPIndex(0), results.bad.isDisjoint(with: .requirements) ? .met : .unmet(strict: false)))
       }

@@ -26,15 +26,12 @@ package struct SiteSimulation {
     if hasWitness { sizes[2] = 1 }
     let failback = [nil, TimeSpan.zero, .seconds(2)][Int(random.below(3))]
     let isManual = random.chance(1, in: 2)
-    let older = !isManual && random.chance(1, in: 3) ? SiteWorld.names[Int(random.below(UInt64(sizes.count)))] : nil
     let hasParts = random.chance(2, in: 3)
     self.isManual = isManual
     world = SiteWorld(
       sizes: sizes, needsMajority: needsMajority, hasWitness: hasWitness, failback: failback, seed: seed, drift: 10
     ) { terms in
-      (terms.plantedFault, terms.speaksOnlyVersion1) = (
-        fault.flatMap(SiteFault.init), terms.own == older.map(SiteID.init)
-      )
+      terms.plantedFault = fault.flatMap(SiteFault.init)
       terms.namesPerPart = 1
       guard var first = terms.names.first else { return }
       first.isManual = isManual
@@ -44,17 +41,17 @@ package struct SiteSimulation {
       terms.names = hasParts ? [first, second] : [first]
     }
     log.append("seed \(seed): members \(sizes), majority \(needsMajority), witness \(hasWitness), manual \(isManual)")
-    log.append("\(names.count) names, older release: \(older ?? "none")")
+    log.append("\(names.count) names")
     run(for: .seconds(6))
     for _ in 0..<30 where violation == nil {
       plantFault()
-      if older == nil, world.random.chance(1, in: 10) { _ = move() }
+      if world.random.chance(1, in: 10) { _ = move() }
       run(for: .milliseconds(Int64(world.random.below(world.random.chance(1, in: 2) ? 300 : 2_500))))
     }
     settle()
-    if older == nil, isManual || failback == nil { moveInPeace() }
+    if isManual || failback == nil { moveInPeace() }
     if isManual { restartAlone() }
-    if older == nil, hasParts { loseLaterParts() }
+    if hasParts { loseLaterParts() }
   }
 
   private var names: [NameID] { world.terms[0].names.map(\.id) }

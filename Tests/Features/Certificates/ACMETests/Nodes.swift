@@ -17,8 +17,6 @@ struct Nodes {
   var apart: Set<NodeName> = []
   /// The link between these two nodes is down.
   var cut: Set<NodeName> = []
-  /// These nodes are connected and say nothing, as older versions do.
-  var mute: Set<NodeName> = []
   /// The clocks of these nodes are ahead by so much.
   var skews: [NodeName: Seconds] = [:]
   var disksAreFull = false
@@ -87,7 +85,7 @@ struct Nodes {
 
   private func peers(of node: NodeName) -> [NodeName] {
     all.filter {
-      $0 != node && (schedules[$0] != nil || mute.contains($0)) && apart.contains($0) == apart.contains(node)
+      $0 != node && schedules[$0] != nil && apart.contains($0) == apart.contains(node)
     }.filter { cut != [$0, node] }
   }
 

@@ -30,12 +30,10 @@ import Testing
     #expect(nodes.orders.count == (hang ? 1 : 2))
   }
 
-  @Test("another node renews when the orderer is dead or of an older version", arguments: [false, true])
-  func takesOver(isOlder: Bool) {
+  @Test("another node renews when the orderer is dead") func takesOver() {
     var nodes = Nodes(3)
     nodes.run(5)
     nodes.schedules[nodes.orders[0].node] = nil
-    if isOlder { nodes.mute = [nodes.orders[0].node] }
     nodes.now += 31 * day
     nodes.run(30)
     #expect(nodes.held == [2, 2])

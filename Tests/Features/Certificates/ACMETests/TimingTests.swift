@@ -171,32 +171,6 @@ import Testing
     #expect(nodes.held == [2])
   }
 
-  @Test("an older agent's copy of an attempt erases nothing", arguments: [false, true])
-  func olderEcho(comesFirst: Bool) throws {
-    struct Older: Codable {
-      var terms: UInt64
-      var node: NodeName
-      var outcome: Attempt.Outcome
-      var startedAt, retryAt, unprobedRetryAt, failures, misses, turn: Int64
-    }
-    var nodes = Nodes(1)
-    nodes.run(5)
-    let (node, now) = (nodes.all[0], nodes.now)
-    _ = nodes.schedules[node]?.renew(site, now: now)
-    nodes.ordersHang = true
-    nodes.run(2)
-    let running = try #require(nodes.schedules[node]?.attempts[site])
-    nodes.boot(node)
-    nodes.schedules[node]?.merge(running, of: site, now: now)
-    nodes.run(1)
-    let whole = try #require(nodes.schedules[node]?.attempts[site])
-    let older = try JSONDecoder().decode(Older.self, from: JSONEncoder().encode(whole))
-    let echo = try JSONDecoder().decode(Attempt.self, from: JSONEncoder().encode(older))
-    nodes.boot(node)
-    for one in comesFirst ? [echo, whole] : [whole, echo] { nodes.schedules[node]?.merge(one, of: site, now: now) }
-    #expect(echo != whole && nodes.schedules[node]?.attempts[site] == whole)
-  }
-
   @Test("a requested renewal replaces a certificate with the same dates") func equalDates() {
     var nodes = Nodes(3)
     let old = IssuedCertificate(notBefore: begin, notAfter: begin + nodes.lifetime, fingerprint: 99, directory: 1)

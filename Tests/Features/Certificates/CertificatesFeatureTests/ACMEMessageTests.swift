@@ -2,7 +2,9 @@
 
 import ACME
 import AgentKit
+import Control
 import Primitives
+import Settings
 import Testing
 
 @testable import CertificatesFeature
@@ -24,6 +26,35 @@ import Testing
     #expect(schedule.attempts.count == 30 && effects.count == 2)
     for case .send(let message, _) in effects {
       #expect(try ChannelFrame.frame(of: ACMEKeeper.Message.acme(message)) != nil)
+    }
+  }
+}
+
+@Suite struct `A report on missing certificates` {
+  /// Release 0.3.0 drops a report that does not decode as this.
+  private enum Released: Decodable {
+    struct Report: Decodable {
+      var missing, offered: [CertificateGaps.Item]
+      var eligibleVIPs: [String]
+    }
+    case certificateGaps(Report)
+  }
+
+  @Test func `is readable by the previous release`() throws {
+    let text = """
+      listeners:
+        web:
+          bind: ["*:443"]
+          tls: {certificates: /certificates}
+          routes: [{match: {host: www.example.org}, respond: {status: 204}}]
+      """
+    var gaps = CertificateGaps()
+    let listeners = try Configuration.parse(Array(text.utf8), file: "/t.yaml").listeners
+    gaps.coverage = CertificateCoverage([], listeners: listeners, refusedNames: [:])
+    let report = gaps.step(voters: [], now: Instant(nanoseconds: 0))
+    let bytes = try MessageCoding.encode(CertificateGaps.Message.certificateGaps(#require(report)))
+    switch try MessageCoding.decode(Released.self, from: bytes) {
+    case .certificateGaps(let read): #expect(read.missing.map(\.name) == ["www.example.org"])
     }
   }
 }

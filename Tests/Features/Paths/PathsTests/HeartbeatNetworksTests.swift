@@ -14,11 +14,4 @@ struct HeartbeatNetworksTests {
     #expect(!networks([false, true], [true, true]).isSilent(0))
     #expect(!networks([false, true], [false, false]).isSilent(0))
   }
-
-  @Test func `a member has lost a network that works for another`() {
-    #expect(Array(networks([false, true], [true, true]).lost.values) == [[0]])
-    #expect(networks([false, true], [false, true]).lost.isEmpty)
-    #expect(networks([false, false], [true, true]).lost.isEmpty)
-    #expect(networks([nil, true], [true, true]).lost.isEmpty)
-  }
 }

@@ -11,7 +11,7 @@ import Testing
   private func at(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds) }
 
   private func sender(_ pid: Int32, flushed: UInt64, of name: String = "n2") -> [Int32: ReplicaNames.Stream] {
-    [pid: names.stream(named: name, slot: "afloat_\(name)", flushed: flushed)!]
+    [pid: names.stream(named: ReplicaNames.generated(NodeName(name)!), slot: "afloat_\(name)", flushed: flushed)!]
   }
 
   private func probe(_ second: Int64, hasReceiver: Bool, end: UInt64) -> [NodeName: ForeignStreams.Standby] {

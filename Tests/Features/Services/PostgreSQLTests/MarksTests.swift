@@ -56,14 +56,23 @@ import Testing
     ("1.n1@0 3.n2@500", "1.n1@0", "1.n1@0 3.n2@500"), ("1.n1@0", "1.n1@0 3.n2@500", "1.n1@0 3.n2@500"),
     ("1.n1@0 3.n2@500", "8.db1@0 9.db2@70", "1.n1@0 3.n2@500"), ("", "1.n1@0", "1.n1@0"),
   ])
-  func `ignore a restored dump, and follow a leader of an older release`(own: String, ofRole: String, counted: String) {
-    #expect(Marks(comment: Marks.prefix + own, released: Marks.prefix + ofRole).comment == Marks.prefix + counted)
+  func `ignore a restored dump, and take over those that an older release has stored`(
+    own: String, ofRole: String, counted: String
+  ) {
+    #expect(Marks(comment: Marks.prefix + own, ofRole: Marks.prefix + ofRole).comment == Marks.prefix + counted)
   }
 
   @Test func `of another cluster's dump give way at the first start`() {
-    var marks = Marks(released: Marks.prefix + "8.db1@0 9.db2@7000")
+    var marks = Marks(ofRole: Marks.prefix + "8.db1@0 9.db2@7000")
     _ = marks.add(term("1.n1"), switches: [], end: 300)
     #expect(marks.stretches == [Stretch(term: term("1.n1"), start: 0)])
+  }
+
+  @Test func `leave the role, whose other comments stay`() {
+    let text = Marks.prefix + "1.n1@0"
+    let store = "comment on tablespace pg_global is '\(text)'"
+    #expect(Marks(ofRole: text).statements == [store, "comment on role afloat is null"])
+    #expect(Marks(comment: text, ofRole: "for replication").statements == [store])
   }
 
   @Test func `of WAL that is not replayed yet come from the leader, or are unknown`() {

@@ -1,4 +1,4 @@
-// The names by which a leader knows its replicas' streams and slots, also beside older releases and other programs.
+// The names by which a leader knows its replicas' streams and slots, also beside other programs.
 
 import PostgreSQL
 import Primitives
@@ -30,39 +30,31 @@ import Testing
     }
   }
 
-  @Test func `identify its stream, in the plain and in the generated form`() throws {
-    let plain = try #require(names.stream(named: "n2", slot: "afloat_n2", flushed: 7))
-    #expect(plain.node == n2 && plain.hasPlainName && plain.flushed == 7)
-    let generated = try #require(names.stream(named: generated2, slot: "afloat_n2", flushed: 7))
-    #expect(generated.node == n2 && !generated.hasPlainName)
+  @Test func `identify its stream`() throws {
+    let stream = try #require(names.stream(named: generated2, slot: "afloat_n2", flushed: 7))
+    #expect(stream.node == n2 && stream.flushed == 7)
   }
 
-  @Test(arguments: [("n2", ""), ("n2", "barman"), ("n2", "afloat_n3"), ("N2", "afloat_n2"), ("barman", "afloat_n2")])
-  func `do not match the stream of another program`(name: String, slot: String) {
-    #expect(names.stream(named: name, slot: slot, flushed: 7)?.node == nil)
+  @Test func `do not match the stream of another program`() {
+    let streams = [
+      (generated2, ""), (generated2, "barman"), (generated2, "afloat_n3"), (generated2.uppercased(), "afloat_n2"),
+      ("n2", "afloat_n2"), ("barman", "afloat_n2"),
+    ]
+    for (name, slot) in streams { #expect(names.stream(named: name, slot: slot, flushed: 7)?.node == nil) }
   }
 
-  @Test func `are listed in the plain form only while it streams under that`() throws {
-    let old = try #require(names.stream(named: "n2", slot: "afloat_n2", flushed: 0))
-    let new = try #require(names.stream(named: generated3, slot: "afloat_n3", flushed: 0))
-    let list = names.list(1, of: [n3, n2], streams: [old, new], replacing: "ANY 1 (\"n2\", \"n3\")")
-    let expected = "ANY 1 (\"\(generated2)\", \"n2\", \"\(generated3)\")"
-    #expect(list == expected)
-    #expect(names.replicas(in: list) == [n2, n3])
-  }
-
-  @Test func `keep their form in the list while it is disconnected`() {
-    let present = "ANY 1 (\"n2\", \"\(generated3)\")"
-    let expected = "ANY 2 (\"\(generated2)\", \"n2\", \"\(generated3)\")"
-    #expect(names.list(2, of: [n2, n3], streams: [], replacing: present) == expected)
-    #expect(names.list(0, of: [n2, n3], streams: [], replacing: present) == "")
+  @Test func `replace the members' own names in a stored list`() {
+    let stored = "ANY 2 (\"\(generated2)\", \"n2\", \"n3\")"
+    #expect(ReplicaNames.counts(n3, in: stored))
+    #expect(names.list(2, of: names.replicas(in: stored)) == "ANY 2 (\"\(generated2)\", \"\(generated3)\")")
+    #expect(names.list(0, of: [n2, n3]) == "")
   }
 
   @Test func `give way to a placeholder while it is barred, and return afterwards`() {
-    let list: String = names.list(1, of: [n2, n3], streams: [], barred: [n2], replacing: "ANY 1 (\"n2\")")
+    let list: String = names.list(1, of: [n2, n3], barred: [n2])
     #expect(list == "ANY 1 (\"barred n2\", \"\(generated3)\")")
     #expect(!ReplicaNames.counts(n2, in: list) && ReplicaNames.counts(n3, in: list))
-    #expect(ReplicaNames.counts(n2, in: names.list(1, of: names.replicas(in: list), streams: [], replacing: list)))
+    #expect(ReplicaNames.counts(n2, in: names.list(1, of: names.replicas(in: list))))
   }
 
   @Test func `are found in a list among other names`() {

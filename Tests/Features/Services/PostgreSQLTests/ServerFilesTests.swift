@@ -6,6 +6,12 @@ import Testing
 @testable import PostgreSQL
 
 @Suite struct `The configuration of a server` {
+  @Test func `makes a replica under the previous release stream under its generated name`() {
+    let lines = SettingsFiles.ownFile(with: SettingsFiles.required).utf8.split(separator: 10)
+    let settings = lines.compactMap { ServerSettings.setting(in: Array($0)[...]) }
+    #expect(settings.contains { $0.name == "afloat.generated_names" && $0.value == "on" })
+  }
+
   @Test(arguments: [
     ("port = 5433", "5433"), ("  Port 5433 # moved", "5433"), ("port='5433'\r", "5433"),
     ("port = 'it''s # \\'x\\\\'", "it's # 'x\\"),

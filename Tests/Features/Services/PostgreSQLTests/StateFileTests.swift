@@ -116,16 +116,8 @@ import Testing
     #expect(state.unarchivedSegment == nil && state.expectedSlots == ["orders"])
   }
 
-  @Test func `prefers the markers from a downgrade to its own older facts`() throws {
-    _ = try migrated(["etc/afloat.rotated": "1\n", "store/former-slot": "standby2\n"])
-    try FileManager.default.setAttributes([.modificationDate: Date() - 60], ofItemAtPath: root + "/store/state.json")
-    let state = try migrated(["etc/afloat.rotated": "2\n"])
-    #expect(state.passwordKey == "2" && state.formerSlot == nil)
-  }
-
-  @Test func `ignores a marker that is older than itself`() throws {
+  @Test func `ignores markers once it exists`() throws {
     _ = try migrated(["etc/afloat.rotated": "1\n"])
-    try FileManager.default.setAttributes([.modificationDate: Date() + 60], ofItemAtPath: root + "/store/state.json")
     let state = try migrated(Self.markersOf4031d2b)
     #expect(state.phase == .intact && !exists("etc/afloat.rewinding"))
   }

@@ -15,7 +15,7 @@ import Testing
   private func access(key: UInt32? = 7, _ change: (inout ServiceView) -> Void = { _ in }) -> DatabaseAccess {
     var details = DatabaseDetails()
     details.access = .init(hasPassword: true, passwordKey: key)
-    details.access?.admittedMembers = 2
+    details.access.admittedMembers = 2
     var leader = ServiceView(name: "db", phase: .leading, role: .leader, term: "1.n1")
     var replica = ServiceView(name: "db", role: .follower, term: "1.n1", isStreaming: true)
     (leader.database, replica.database) = (details, details)
@@ -37,23 +37,16 @@ import Testing
       access(key: 6) { $0.isStreaming = false }.obstacles(toKey: 7, keys: keys).map(\.cause) == ["n2 is not streaming"])
   }
 
-  @Test func `keeps its password beside an older release, and says so`() {
-    let mixed = access(key: nil) { $0.database?.access = nil }
-    let expected = [AccessObstacle("n2 runs an older Afloat", needsOperator: true)]
-    #expect(mixed.obstacles(toKey: 7, keys: keys) == expected && mixed.oldPasswords(key: 7, keys: keys) == expected)
-    #expect(mixed.openDatabases == expected && !mixed.isOutdated(key: 7))
-  }
-
   @Test func `counts as rotated only when every database has the password`() {
     #expect(access().oldPasswords(key: 7, keys: keys).isEmpty && access(key: 6).isOutdated(key: 7))
     #expect(access(key: 6).oldPasswords(key: 7, keys: keys).count == 2)
-    #expect(access { $0.database?.access?.hasPassword = false }.oldPasswords(key: 7, keys: keys).count == 1)
+    #expect(access { $0.database?.access.hasPassword = false }.oldPasswords(key: 7, keys: keys).count == 1)
     #expect(access { $0.database = nil }.oldPasswords(key: 7, keys: keys).count == 1)
   }
 
   @Test func `is closed to a former member once every running database says so`() {
     #expect(access().openDatabases.isEmpty && access { $0.role = .stopped }.openDatabases.isEmpty)
-    #expect(access { $0.database?.access?.admittedMembers = 3 }.openDatabases.count == 1)
+    #expect(access { $0.database?.access.admittedMembers = 3 }.openDatabases.count == 1)
     let paused = access {
       $0.isPaused = true
       $0.database = nil

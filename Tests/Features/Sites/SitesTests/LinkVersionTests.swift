@@ -1,4 +1,4 @@
-// Version 2 of the link: its bytes, reports in parts, and an older release at the other end.
+// The link between sites: its bytes, reports in parts, and release 0.3.0 at the other end.
 
 import FoundationEssentials
 import Primitives
@@ -6,13 +6,12 @@ import Simulator
 import Sites
 import Testing
 
-@Suite("Version 2 of the link") struct LinkVersionTests {
-  private func node(_ own: String, names: Range<Int>, boot: UInt64, isOlder: Bool = false) -> SiteNode {
+@Suite("Reports in parts") struct LinkVersionTests {
+  private func node(_ own: String, names: Range<Int>, boot: UInt64) -> SiteNode {
     let all = ["berlin", "helsinki", "witness"].map(SiteID.init)
-    var terms = SiteTerms(
+    let terms = SiteTerms(
       own: SiteID(own), others: all.filter { $0 != SiteID(own) }, needsMajority: true, deadAfter: .seconds(1),
       names: names.map { .init(id: NameID("n\($0)"), prefer: all.dropLast(), failback: nil) })
-    terms.speaksOnlyVersion1 = isOlder
     var node = SiteNode(terms, boot: boot, now: at(0))
     for name in terms.names { node.note(.fit, of: name.id) }
     node.setSpeaker(true, now: at(0))
@@ -62,14 +61,21 @@ import Testing
     #expect(replies.count == 1)
   }
 
-  @Test("an older release hears of the names that it has") func older() {
-    var (new, old) = (
-      node("berlin", names: 0..<256, boot: 1), node("helsinki", names: 200..<232, boot: 2, isOlder: true)
-    )
-    ask(&new, &old, at: 100)
-    ask(&old, &new, at: 100)
-    #expect(new.link(to: SiteID("helsinki"), now: at(100)).speaksOnlyVersion1)
-    #expect(old.standings(now: at(100)).count { $0.candidates[0].report.health == .fit } == 32)
+  @Test("release 0.3.0 finds its list in an ask, and its flag in a report") func signals() {
+    var (first, second) = (node("berlin", names: 0..<1, boot: 1), node("helsinki", names: 0..<1, boot: 2))
+    let ask = first.step(now: at(100))[0]
+    // After the head, the kind and the lease: an empty list, and the mark of the range.
+    #expect(ask.bytes[47...48] == [0, 2])
+    // After the head, the kind, the reply's fields, the range and the digest.
+    #expect(second.receive(ask, now: at(100))[0].bytes[81] & 2 == 2)
+  }
+
+  @Test("an ask of release 0.3.0 has the same meaning with its repeated wishes") func repeatedWishes() {
+    var first = node("berlin", names: 0..<1, boot: 1)
+    let ask = first.step(now: at(100))[0]
+    var bytes = ask.bytes
+    bytes.replaceSubrange(47...47, with: [2] + [UInt8](repeating: 2, count: 16))
+    #expect(SiteMessage(bytes[...]) == ask)
   }
 
   @Test("stored tenures of both releases are read") func stored() throws {

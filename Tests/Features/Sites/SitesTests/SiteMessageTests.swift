@@ -7,10 +7,9 @@ import Testing
 @Suite("Messages between sites") struct SiteMessageTests {
   private func node(_ own: String, names: Int = 1, boot: UInt64) -> SiteNode {
     let all = ["berlin", "helsinki", "witness"].map(SiteID.init)
-    var terms = SiteTerms(
+    let terms = SiteTerms(
       own: SiteID(own), others: all.filter { $0 != SiteID(own) }, needsMajority: true, deadAfter: .seconds(1),
       names: (0..<names).map { .init(id: NameID("n\($0)"), prefer: all.dropLast(), failback: nil) })
-    terms.speaksOnlyVersion1 = true
     var node = SiteNode(terms, boot: boot, now: at(0))
     for name in terms.names { node.note(.fit, of: name.id) }
     node.setSpeaker(true, now: at(0))
@@ -20,16 +19,18 @@ import Testing
   private func at(_ milliseconds: Int64) -> Instant { Instant(nanoseconds: milliseconds * 1_000_000) }
   private func hex(_ bytes: [UInt8]) -> String { bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
 
-  @Test("version 1 has these bytes, and no part of a message is one") func golden() {
+  @Test("an ask and its reply have these bytes, and no part of a message is one") func golden() {
     var (first, second) = (node("berlin", boot: 1), node("helsinki", boot: 2))
     let ask = first.step(now: at(100))[0]
     let reply = second.receive(ask, now: at(110))[0]
     #expect(
       hex(ask.bytes)
-        == "416653016b75a05db0ba24b400000000000000010000000005f5e100000000000000000000000000000000000003e800")
+        == "416653016b75a05db0ba24b400000000000000010000000005f5e100000000000000000000000000000000000003e800"
+        + "020000000000000000ffffffffffffffff00")
     #expect(
       hex(reply.bytes) == "41665301b0ba24b46b75a05d000000000000000200000000068e778000000000000000010000000005f5e100"
-        + "02b0ba24b400000000ffffffff00000000000000000001f0a254fad2e0eaaf0108ffffffff000000")
+        + "03b0ba24b400000000ffffffff0000000000000000ffffffffffffffff00000000000000000201f0a254fad2e0eaaf0108ffffffff000000"
+        + "000000000000000000000000000000")
     for bytes in [ask.bytes, reply.bytes] {
       #expect(SiteMessage(bytes[...])?.bytes == bytes && SiteMessage((bytes + [7])[...])?.bytes == bytes)
       #expect(bytes.indices.allSatisfy { SiteMessage(bytes[..<$0]) == nil })

@@ -50,6 +50,14 @@ struct SteeringSurveyTests {
     #expect(blamed(5, 5, 5).isEmpty && blamed(5, 95, 95).isEmpty && blamed(200, 50, 50).isEmpty)
   }
 
+  @Test func `faults have the numbers of the previous release`() {
+    let faults: [ShareFault] = [.packetLoss, .brokenLink, .otherEndOfLink, .failingHandshakes]
+    let read = (UInt8(1)...4).map { number in
+      survey { $1.vips["web"]?.fault = number }.fault(of: nodes[0], for: "web")
+    }
+    #expect(read == faults && faults.map(\.rawValue) == [1, 2, 3, 4])
+  }
+
   @Test func `enough members keep their shares`() {
     func leaving(_ faults: ShareFault?...) -> [Int] {
       let all = survey { $1.vips["web"]?.fault = faults[$0]?.rawValue }

@@ -120,7 +120,7 @@ actor ApplyDriver: AgentPart, FileWatching, ClusterReading {
     return (outcome, kept)
   }
 
-  /// Follows an undo, and returns warnings. An older release does not respond.
+  /// Follows an undo, and returns warnings.
   func undoCopiesOnPeers(of version: Version) async -> [String] {
     var warnings: [String] = []
     for peer in place.reachable.sorted() {

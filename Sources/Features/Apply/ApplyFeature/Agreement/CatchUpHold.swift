@@ -38,7 +38,7 @@ struct CatchUpHold: AgentPart, ClusterReading {
 
   private var isNeeded: Bool {
     guard let elector = controls.view.elector else { return false }
-    // An older member stops at once if it sees its only successor ineligible.
+    // The others are waiting to hand over, so the hold would only delay their drains or stops.
     let voters = plan.cluster.members.filter { $0.role == .voter }.map(\.name)
     let others = elector.members.filter { $0.name != plan.node && voters.contains($0.name) }
     if !others.isEmpty, others.allSatisfy(\.draining) { return true }

@@ -10,7 +10,7 @@ internal import Primitives
 internal import Settings
 
 struct MovedMembers {
-  /// After this time the version is installed without the confirmation, which an older release never sends.
+  /// After this time the version is installed without the confirmation.
   private static let timeout = TimeSpan.seconds(8)
 
   private let place: ApplyPlace

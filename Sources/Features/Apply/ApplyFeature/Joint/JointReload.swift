@@ -13,7 +13,7 @@ package actor JointReload: AgentPart {
   package enum Command: Codable, Sendable {
     /// One step of a reload of all members.
     case reload(id: UInt64, JointReloadStep)
-    /// Refused while this member leads a reload. Older versions do not respond.
+    /// Refused while this member leads a reload.
     case confirmReloadEnded
   }
 
@@ -54,8 +54,6 @@ package actor JointReload: AgentPart {
   init(path: String, _ context: FeatureContext) {
     (node, self.path, board, cluster) = (context.plan.node, path, context.board, context.cluster)
   }
-
-  package nonisolated func step(_ step: inout ClusterStep) { step.report.reloadsJointly = true }
 
   package nonisolated func run(_ agent: any RunningAgent) async {
     for await one in asked.stream.cancelOnGracefulShutdown() {
@@ -129,12 +127,6 @@ package actor JointReload: AgentPart {
     async -> ChannelAnswer?
   {
     guard member != node else { return await answer(step, id, from: node, reloader) }
-    if let report = cluster?.reports[member]?.report, report.reloadsJointly != true {
-      return .refusal(
-        Refusal(
-          .conflict,
-          "its Afloat release does not support reload --all (upgrade it, or run afloat reload on each member)"))
-    }
     let deadline = Clock.monotonic + (step == .finish ? .seconds(1) : Self.answerTime)
     while Clock.monotonic < deadline {
       let answer = await cluster?.peers.request(
@@ -174,7 +166,7 @@ package actor JointReload: AgentPart {
         throw Refusal(.unavailable, "\(part.leader) is running another reload of all members (try again)")
       }
       part = Part(id: id, leader: leader, file: file)
-      return try await reloader.load(file, ReloadTerms(.check, judge: RiskJudge(.reload, isForced: isForced ?? true)))
+      return try await reloader.load(file, ReloadTerms(.check, judge: RiskJudge(.reload, isForced: isForced)))
         .answer()
     case .commit(let by):
       let known = try known(id)

@@ -8,8 +8,7 @@ package import Primitives
 /// Each step may be repeated.
 package enum JointReloadStep: Codable, Equatable, Sendable {
   /// Read and check the file, and keep its bytes.
-  /// An older leader sends no `isForced`, and has no way to override.
-  case prepare(isForced: Bool?)
+  case prepare(isForced: Bool)
   /// Apply those bytes.
   case commit(by: String)
   /// Go back to the configuration before them.

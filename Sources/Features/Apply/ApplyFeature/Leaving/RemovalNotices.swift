@@ -153,7 +153,7 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
           if version.map(keys.verifies) ?? true { responses.append((version, isRemoved)) }
           if !awaitsAll { deadline = min(deadline, Clock.monotonic + GuestLine.pollInterval * 5) }
         } catch {
-          // The peer's agent is stopped, or is of a release that does not know this question.
+          // The peer's agent is stopped.
         }
         lines.removeAll { $0 === line }
       }

@@ -58,7 +58,7 @@ struct RemovalRisks: AgentPart, ClusterReading {
       }
   }
 
-  /// An older release does not respond, and is no obstacle.
+  /// A member that does not respond is no obstacle.
   private func keepsServers(without name: NodeName, _ agent: any RunningAgent) async -> Bool {
     func count(of peer: NodeName) async -> Int? {
       await peers.request(HostWatch.Command.countLiveServers, of: peer, timeout: .seconds(2))?.decoded(as: Int.self)

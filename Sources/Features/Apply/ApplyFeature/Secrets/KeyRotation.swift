@@ -44,7 +44,7 @@ struct KeyRotation: ClusterReading {
     return lines
   }
 
-  /// The agents connect anew when a key goes. An older release does not respond, so the caller waits its full time.
+  /// The agents connect anew when a key goes.
   private func areAllConnected() async -> Bool {
     let others = plan.cluster.members.map(\.name).filter { $0 != plan.node }
     for peer in others {

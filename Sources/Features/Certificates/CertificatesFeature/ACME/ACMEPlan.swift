@@ -16,7 +16,7 @@ struct ACMEPlan: Sendable {
     var binds: Set<IPAddress> = []
 
     var terms: NameTerms {
-      // Without the newer settings, the digest stays that of older agents.
+      // Stored attempts have this digest, so a setting counts only if it is used.
       var text = "\(settings.directory) \(settings.contact) \(settings.authorities ?? "")"
       if let dns {
         text += " dns \(dns.provider) \(dns.timeout.milliseconds) \(dns.delay.milliseconds) \(dns.checks)"

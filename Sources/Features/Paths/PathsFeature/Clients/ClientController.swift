@@ -58,9 +58,7 @@ final class ClientController: AgentPart, ClusterReading {
         peers.send(Message.clientReport(report), to: nil)
       }
     } catch { failure = "this node cannot watch its clients' handshakes: \(error)" }
-    let findings: ClientGrader.Findings = grader.findings(shared.plan, hints: hints, now: now) {
-      placement(of: $0).contenders.contains { $0.isEligible && !$0.isGraded }
-    }
+    let findings: ClientGrader.Findings = grader.findings(shared.plan, hints: hints, now: now)
     let asked: [FailingClient] = grader.askedClients
     state.withLock { state in
       (state.askedClients, state.error) = (asked, failure)

@@ -140,10 +140,7 @@ struct ClientGrader: Sendable {
     var causes: [Evidence.Status: String] = [:]
   }
 
-  /// A standby without grades would pass this check unexamined, and end the alarm.
-  mutating func findings(
-    _ plan: ClusterPlan, hints: ClientHints, now: Instant, hasOlderStandby: (VIPConfiguration) -> Bool
-  ) -> Findings {
+  mutating func findings(_ plan: ClusterPlan, hints: ClientHints, now: Instant) -> Findings {
     var found: Findings = Findings()
     for (name, own) in Dictionary(grouping: watches, by: \.key.vip) {
       guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }) else { continue }
@@ -155,9 +152,7 @@ struct ClientGrader: Sendable {
             isHolder: true, hasHint: !hints.blockedPorts.isDisjoint(with: watch.localPorts),
             isCostly: isService || vip.handover == .resets))
         found.causes[authority.status] = min(found.causes[authority.status] ?? cause, cause)
-        guard authority.acts, watch.verdict(now: now) == .fails, plan.paths == .act, !hasOlderStandby(vip) else {
-          continue
-        }
+        guard authority.acts, watch.verdict(now: now) == .fails, plan.paths == .act else { continue }
         found.facts[name] = CheckFacts(.clients, fault: min(found.facts[name]?.faults[.clients] ?? cause, cause))
       }
       let judged = own.filter { $0.value.verdict(now: now) != nil }

@@ -18,7 +18,7 @@ struct ClientHints: Sendable {
     return hints
   }
 
-  /// A member whose rules are unknown, or whose release does not evaluate them, may admit the client.
+  /// A member whose rules are unknown may admit the client.
   private func ruling(on client: FailingClient) -> ClientWatch.Ruling {
     let all: [NetworkSights?] = [own] + others
     if all.contains(where: { $0?.droppedClients == nil || $0?.passedClients?.contains(client) == true }) {

@@ -179,7 +179,7 @@ struct CheckHook {
       report.committed = try writeMessage(connection)
     }
     let streams: [ReplicaNames.Stream] = try streams(connection)
-    if cluster.terms.isLeading { try? cluster.roles.updateNames(of: streams) }
+    if cluster.terms.isLeading { try? cluster.roles.updateNames() }
     if report.committed != nil { report.required = try coverForeignAcknowledgements(connection) }
     report.flushed = Self.flushedPositions(of: streams)
     let end = max(state.end, report.committed ?? 0, report.required ?? 0)

@@ -12,8 +12,7 @@ extension CheckHook {
     var details = DatabaseDetails()
     details.problems = problems + [cluster.process.diskProblem, cluster.stateFile.error].compactMap(\.self)
     details.extensions = installedExtensions
-    // Its absence marks an older release, so it is there after an error too.
-    details.access = .init(hasPassword: false, passwordKey: RolePassword.keyID(of: cluster.terms.secret))
+    details.access.passwordKey = RolePassword.keyID(of: cluster.terms.secret)
     details.timeline = cluster.wal.history.timeline
     details.oldestPosition = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize)
     describeOverrides(&details)

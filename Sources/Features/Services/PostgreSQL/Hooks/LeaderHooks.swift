@@ -80,12 +80,14 @@ struct RoleHooks {
     var marks = state.marks
     guard marks.add(term, switches: cluster.wal.history.switches, end: state.end) else { return }
     // To hash a password takes longer than all the rest.
-    let isProven =
-      cluster.session.provenSecret == cluster.terms.secret && state.marks.areStored && !state.marks.stretches.isEmpty
+    var isProven = cluster.session.provenSecret == cluster.terms.secret && !state.marks.stretches.isEmpty
+    if isProven {
+      isProven = try connection.holds("exists(select from pg_roles where rolname = '\(DebianCluster.role)')")
+    }
     let role = isProven ? [] : try cluster.checkHook.roleStatements(connection)
     do throws(HookEnd) {
       // Statements that are sent together are one transaction.
-      try connection.ask((role + [marks.ownStatement, marks.releasedStatement]).joined(separator: "; "))
+      try connection.ask((role + marks.statements).joined(separator: "; "))
     } catch {
       // A prepared transaction may hold a lock on the role. The reconciliation tries again.
       guard error.isLockTimeout else { throw error }
@@ -147,11 +149,10 @@ struct RoleHooks {
     }
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
     let connection = try cluster.connect()
-    let streams: [ReplicaNames.Stream] = try cluster.checkHook.streams(connection)
+    // This updates the barred members.
+    _ = try cluster.checkHook.streams(connection)
     let names: String = cluster.names.list(
-      count, of: words.dropFirst().compactMap { NodeName($0) }, streams: streams,
-      barred: cluster.session.streams.foreign.barred,
-      replacing: synchronousList ?? "")
+      count, of: words.dropFirst().compactMap { NodeName($0) }, barred: cluster.session.streams.foreign.barred)
     try setAcknowledging(names, isKnown: commitsWait)
     try cluster.settingsFiles.apply("synchronous_standby_names", names, connection)
     // The processes that send to the copies follow a moment later.

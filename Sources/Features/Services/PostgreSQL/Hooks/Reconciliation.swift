@@ -135,7 +135,7 @@ extension CheckHook {
       }
     }
     let marks = try ServerState(connection).marks
-    if !marks.areStored { try connection.ask("\(marks.ownStatement); \(marks.releasedStatement)") }
+    if marks.areOnRole { try connection.ask(marks.statements.joined(separator: "; ")) }
   }
 
   // MARK: A replica and its peers
@@ -166,11 +166,10 @@ extension CheckHook {
     cluster.session.replayHeldAt = replay.isHeld ? replay.applied : nil
   }
 
-  /// A standby from before the first start streams with its own settings until the role exists. A replica's names change with the
-  /// leader's release.
+  /// A standby from before the first start streams with its own settings until the role exists. A stored source may also have
+  /// outdated names.
   private func replaceOwnSource(_ connection: Connection, _ facts: LeaderFacts) throws(HookEnd) {
     guard let leader = leaderPeer, try ReplayState(connection).sender == leader.address else { return }
-    cluster.session.knowsNames[leader.name] = facts.state.knowsNames
     let (source, slot) = cluster.settingsFiles.source(leader)
     guard
       try connection.row("select current_setting('primary_conninfo'), current_setting('primary_slot_name')") != [
@@ -205,9 +204,11 @@ extension CheckHook {
     if !report.isStreaming {
       followWhilePaused(leader, facts, &report)
     } else if replay.sender == leader.address, cluster.settingsFiles.ownsSource,
-      cluster.settings["primary_conninfo"]?.contains(PermitFile.relativePath) == false, let facts
+      let source = cluster.settings["primary_conninfo"],
+      !source.contains(PermitFile.relativePath) || !source.contains(ReplicaNames.generated(cluster.terms.node)),
+      let facts
     {
-      // An older release has given the receiver another password file. The receiver connects again at this change.
+      // An older release has stored another password file or name. The receiver connects again at this change.
       try? cluster.permitStream(from: leader, comparedAt: facts.state.start)
       _ = try? cluster.settingsFiles.setSource(leader)
     }

@@ -7,7 +7,7 @@ internal import Primitives
 
 extension DataCopy {
   var isTorn: Bool { cluster.state.phase != .intact }
-  /// After a downgrade, or without the state file, this file still keeps torn data from being started.
+  /// Without the state file, this file still keeps torn data from being started.
   var tornMark: String { "\(cluster.configuration)/afloat.rewinding" }
 
   func enter(_ phase: StoredState.Phase, rewoundFrom start: String? = nil) throws(HookEnd) {

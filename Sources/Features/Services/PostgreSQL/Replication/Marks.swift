@@ -1,8 +1,8 @@
 // Which term wrote which part of the data. The marks are part of the data themselves, so that a copy has a mark exactly if it has
 // what the mark speaks of. Timelines cannot tell, since two promotions that begin at one place get the same number.
 //
-// They stand in the comment on the tablespace pg_global, which replicates and which no dump contains. Older releases read and write
-// the comment on the role that replicates, so that one gets the same text.
+// They stand in the comment on the tablespace pg_global, which replicates and which no dump contains. Earlier releases stored them
+// in the comment on the role that replicates, and the leader moves them from there.
 
 internal import Kernel
 internal import Services
@@ -12,16 +12,16 @@ struct Marks: Sendable {
 
   /// `5.n1@22020256 7.n2@50332008`, oldest first.
   var stretches: [Stretch] = []
-  /// Both comments have these marks.
-  private(set) var areStored = true
+  /// The role has marks, which `statements` remove.
+  private(set) var areOnRole = false
   /// Only the role has marks: they are of an older release, or came with a dump of another cluster.
   private(set) var areInherited = false
 
   /// The role's marks count only where they continue the others, because a restored dump sets them back.
-  init(comment: String? = nil, released: String? = nil) {
-    let (own, ofRole) = (Self.stretches(in: comment), Self.stretches(in: released))
+  init(comment: String? = nil, ofRole roleComment: String? = nil) {
+    let (own, ofRole) = (Self.stretches(in: comment), Self.stretches(in: roleComment))
     stretches = own.last.map(ofRole.contains) ?? true ? ofRole : own
-    areStored = own == ofRole
+    areOnRole = !ofRole.isEmpty
     areInherited = own.isEmpty
   }
 
@@ -69,7 +69,8 @@ struct Marks: Sendable {
     """
 
   var ownStatement: String { "comment on tablespace pg_global is '\(comment)'" }
-  var releasedStatement: String { "comment on role \(DebianCluster.role) is '\(comment)'" }
+  /// If the role kept another cluster's marks, they might later seem to continue ours.
+  var statements: [String] { [ownStatement] + (areOnRole ? ["comment on role \(DebianCluster.role) is null"] : []) }
 
   /// The marks of WAL up to `end` that is received and not yet replayed, taken from the leader that sent it. Nil: they are unknown.
   func continued(by leader: Marks?, switches: [UInt64], end: UInt64) -> Marks? {

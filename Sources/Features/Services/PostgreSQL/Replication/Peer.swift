@@ -50,15 +50,13 @@ struct ServerState: Sendable {
   var end: UInt64
   /// Tells this server process from the next one.
   var start: String
-  /// See `ReplicaNames.announcement`.
-  var knowsNames: Bool
 
   static let startQuestion = "extract(epoch from pg_postmaster_start_time())"
   private static let question = """
     select pg_is_in_recovery(), (select system_identifier from pg_control_system()),
       pg_wal_lsn_diff(case when pg_is_in_recovery()
         then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) else pg_current_wal_flush_lsn() end, '0/0'),
-      \(Marks.question), \(startQuestion), current_setting('\(ReplicaNames.announcement)', true)
+      \(Marks.question), \(startQuestion)
     """
 
   init(_ connection: Connection) throws(HookEnd) {
@@ -66,9 +64,8 @@ struct ServerState: Sendable {
     isLeader = row[0] == "f"
     identity = row[1]
     end = UInt64(row[2]) ?? 0
-    marks = Marks(comment: row[3], released: row[4])
+    marks = Marks(comment: row[3], ofRole: row[4])
     start = row[5]
-    knowsNames = row[6] == "on"
   }
 
   /// By its marks alone.

@@ -1,5 +1,5 @@
 // The names of a replica's stream and slot. PostgreSQL counts any receiver with a listed name as synchronous, so Afloat generates
-// names that no other program picks. Older releases know a replica only by its member's name, here called its plain name.
+// names that no other program picks. A stored list may still have a member's own name, until the leader's first check rewrites it.
 
 internal import Cryptography
 package import Primitives
@@ -8,13 +8,10 @@ package struct ReplicaNames {
   /// A WAL sender that streams to a member's replica.
   package struct Stream {
     package var node: NodeName
-    package var hasPlainName: Bool
     package var flushed: UInt64
   }
 
   static let prefix: String = "afloat_"
-  /// A server announces by this setting that its agent knows the generated names.
-  static let announcement: String = "afloat.generated_names"
 
   private let members: [NodeName]
 
@@ -26,11 +23,11 @@ package struct ReplicaNames {
     return "\(plainSlot(node).prefix(50))_\(Hexadecimal.text(hash.prefix(6)))"
   }
 
-  static func plainSlot(_ node: NodeName) -> String {
+  private static func plainSlot(_ node: NodeName) -> String {
     prefix + node.text.lowercased().prefix(56).map { $0.isLetter || $0.isNumber ? $0 : "_" }
   }
 
-  /// Older leaders drop slots that they do not know, so a slot keeps its plain name unless two members would share that.
+  /// A renamed slot would lose its WAL, so a slot has no hash unless two members would share its name.
   package func slot(of node: NodeName) -> String {
     let plain: String = Self.plainSlot(node)
     return members.contains { $0 != node && Self.plainSlot($0) == plain } ? Self.generated(node) : plain
@@ -39,22 +36,16 @@ package struct ReplicaNames {
   /// Nil for another program's stream. Only one process at a time can use a slot.
   package func stream(named name: String, slot: String, flushed: UInt64) -> Stream? {
     members.first { node in
-      [node.text, Self.generated(node)].contains(name) && [self.slot(of: node), Self.plainSlot(node)].contains(slot)
+      name == Self.generated(node) && [self.slot(of: node), Self.plainSlot(node)].contains(slot)
     }
-    .map { Stream(node: $0, hasPlainName: name == $0.text, flushed: flushed) }
+    .map { Stream(node: $0, flushed: flushed) }
   }
 
-  /// The value of `synchronous_standby_names`. It has a replica's plain name until that replica streams under the generated one.
+  /// The value of `synchronous_standby_names`.
   /// - Parameter barred: these replicas keep their place under a name that no stream has.
-  package func list(
-    _ count: Int, of replicas: [NodeName], streams: [Stream], barred: Set<NodeName> = [], replacing present: String
-  ) -> String {
+  package func list(_ count: Int, of replicas: [NodeName], barred: Set<NodeName> = []) -> String {
     guard count > 0 else { return "" }
-    let names: [String] = replicas.sorted().flatMap { node -> [String] in
-      if barred.contains(node) { return [Self.placeholder(node)] }
-      let isPlain: Bool = streams.first { $0.node == node }?.hasPlainName ?? Self.names(in: present).contains(node.text)
-      return [Self.generated(node)] + (isPlain ? [node.text] : [])
-    }
+    let names: [String] = replicas.sorted().map { barred.contains($0) ? Self.placeholder($0) : Self.generated($0) }
     return "ANY \(count) (\(names.map { "\"\($0)\"" }.joined(separator: ", ")))"
   }
 

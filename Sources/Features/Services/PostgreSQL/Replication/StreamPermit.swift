@@ -80,7 +80,7 @@ final class StreamPermit: Sendable {
         """
         select \(ServerState.startQuestion), case when not pg_is_in_recovery() then pg_current_wal_flush_lsn() end,
           (select max(flush_lsn) from pg_stat_get_wal_senders() join pg_stat_get_activity(null) using (pid)
-            where application_name in ('\(node)', '\(ReplicaNames.generated(node))'))
+            where application_name = '\(ReplicaNames.generated(node))')
         """)
       goal = goal ?? UInt64(lsn: row[1])
       guard row[0] == start else { return }
@@ -95,7 +95,6 @@ extension DebianCluster {
   func permitStream(from peer: Peer, _ state: ServerState, within limit: TimeSpan = StreamPermit.usualLimit)
     throws(HookEnd)
   {
-    session.knowsNames[peer.name] = state.knowsNames
     session.forkSearch?.isTrusted = false
     try session.permit.grant(PermitFile(self), of: terms.node, at: peer, start: state.start, within: limit)
   }

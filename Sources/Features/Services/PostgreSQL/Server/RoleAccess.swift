@@ -118,7 +118,7 @@ struct RoleAccess {
         "the rule '\(line)' was removed from pg_hba.conf, but `postgresql.hba_last` keeps it in effect (to revoke it, delete it there too)"
       )
     }
-    details.access?.hasPassword = try hasPassword(connection)
+    details.access.hasPassword = try hasPassword(connection)
     let hasFormerSlot: Bool = details.slots.contains {
       !$0.isLogical && $0.name.hasPrefix(ReplicaNames.prefix) && !memberSlots.contains($0.name)
     }
@@ -126,7 +126,7 @@ struct RoleAccess {
     if Set(rules.members) == members, !hasFormerSlot, try strangers(connection).isEmpty,
       try !connection.holds("exists(select from pg_hba_file_rules where type is null and error is not null)")
     {
-      details.access?.admittedMembers = cluster.terms.members.count
+      details.access.admittedMembers = cluster.terms.members.count
     }
   }
 }

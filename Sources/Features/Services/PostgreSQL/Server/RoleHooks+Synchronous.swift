@@ -57,15 +57,14 @@ extension RoleHooks {
     try? cluster.stateFile.update { $0.hadLoneCommits = true }
   }
 
-  /// A replica takes another name when its own agent or its leader's is upgraded or downgraded, and while it is barred.
-  func updateNames(of streams: [ReplicaNames.Stream]) throws(HookEnd) {
+  /// A replica has another name while it is barred. A stored list may also have the members' own names.
+  func updateNames() throws(HookEnd) {
     guard let present: String = synchronousList else { return }
     let count: Int = present.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
     let replicas: [NodeName] = cluster.names.replicas(in: present)
     // A list with a former member stays until the next `sync`.
     guard !replicas.isEmpty, cluster.names.knowsAll(in: present) else { return }
-    let wanted: String = cluster.names.list(
-      count, of: replicas, streams: streams, barred: cluster.session.streams.foreign.barred, replacing: present)
+    let wanted: String = cluster.names.list(count, of: replicas, barred: cluster.session.streams.foreign.barred)
     guard wanted != present else { return }
     try setAcknowledging(wanted, isKnown: commitsWait)
     try cluster.settingsFiles.apply(Self.listName, wanted, cluster.connect())

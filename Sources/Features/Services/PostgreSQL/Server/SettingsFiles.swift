@@ -112,9 +112,15 @@ struct SettingsFiles {
       "recovery_target_timeline": "latest", "recovery_target_action": "pause", "recovery_target_inclusive": "on",
     ]
     all += Set(targets.map(\.name)).sorted().map { ($0, usual[$0] ?? "") }
-    all.append((ReplicaNames.announcement, "on"))
-    let text = "# Written by Afloat.\n" + all.map(ServerSettings.line).joined()
-    return try cluster.write("\(directory)/afloat.conf", text, mode: 0o644)
+    return try cluster.write("\(directory)/afloat.conf", Self.ownFile(with: all), mode: 0o644)
+  }
+
+  /// The text of afloat.conf.
+  static func ownFile(with settings: [(String, String)]) -> String {
+    var all = settings
+    // Without it, a replica under release 0.3.0 streams under its member's name, and commits would wait for it in vain.
+    if ProtocolLevel.floor < .numbered { all.append(("afloat.generated_names", "on")) }
+    return "# Written by Afloat.\n" + all.map(ServerSettings.line).joined()
   }
 
   private var settingsFile: String { "\(directory)/afloat-settings.conf" }
@@ -185,15 +191,9 @@ struct SettingsFiles {
   /// The time-out holds for this connection alone, so logical consumers keep the operator's. Slot synchronisation needs the database.
   func source(_ peer: Peer?) -> (connection: String, slot: String) {
     guard let peer else { return ("", "") }
-    let (node, generated) = (cluster.terms.node, ReplicaNames.generated(cluster.terms.node))
-    let isKnown: Bool =
-      cluster.session.knowsNames[peer.name] ?? cluster.settings["primary_conninfo"]?.contains(generated) ?? false
-    let access: String = cluster.access(
-      to: peer, as: isKnown ? generated : node.text, passwords: PermitFile.relativePath)
-    return (
-      access + " dbname=postgres options=-cwal_sender_timeout=5s",
-      isKnown ? cluster.names.slot(of: node) : ReplicaNames.plainSlot(node)
-    )
+    let node = cluster.terms.node
+    let access = cluster.access(to: peer, as: ReplicaNames.generated(node), passwords: PermitFile.relativePath)
+    return (access + " dbname=postgres options=-cwal_sender_timeout=5s", cluster.names.slot(of: node))
   }
 
   /// False if an operator has pointed the replica somewhere else.

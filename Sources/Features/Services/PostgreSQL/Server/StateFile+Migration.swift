@@ -4,7 +4,7 @@ internal import Glibc
 internal import Kernel
 
 extension StateFile {
-  /// A marker that is newer than the state file shows that an older release has run since. The markers then replace the state.
+  /// Once the state file exists, the markers are leftovers. Only `DataCopy.tornMark` stays, while the data is torn.
   package func migrateMarkers(from configuration: String) throws(HookEnd) {
     if let error { throw .notHere(error) }
     var state: StoredState = StoredState()
@@ -40,10 +40,7 @@ extension StateFile {
     take("\(directory)/leader") {
       (state.unarchivedSegment, state.expectedSlots) = ($0.first.flatMap { Segment($0)?.name }, Array($0.dropFirst()))
     }
-    func time(_ path: String) -> (Int, Int) {
-      Files.status(of: path).map { ($0.st_mtim.tv_sec, $0.st_mtim.tv_nsec) } ?? (.min, 0)
-    }
-    if found.contains(where: { time($0) > time(path) }) {
+    if !found.isEmpty, !Files.exists(path) {
       // Torn data must stay torn, also if the disk is full.
       value = state
       try save(state)

@@ -253,7 +253,7 @@ extension ServiceSurvey {
 
 extension APIServiceMember {
   /// A replica refuses a new password until it has replayed it, which a delay puts off. A promotion sets the password.
-  private var awaitsPassword: Bool { role != "leader" && database?.access?.hasPassword == false }
+  private var awaitsPassword: Bool { role != "leader" && database?.access.hasPassword == false }
 
   /// The errors of fresh connections to the peers whose databases run. A peer that is down has its own reason.
   func signInErrors(in service: APIService) -> [String] {
@@ -276,7 +276,7 @@ extension APIService {
     let slots = members.first { $0.name == leader }?.database?.slots.filter(\.isLogical) ?? []
     return slots.compactMap { slot in
       guard let database = there.database else {
-        return "the logical slot \(slot.name) will be lost: \(target) runs an older Afloat"
+        return "the logical slot \(slot.name) may be lost: the database on \(target) is not ready"
       }
       if database.slots.contains(where: { $0.name == slot.name }) { return nil }
       if let needed = slot.restartPosition, needed >= database.oldestPosition ?? .max { return nil }

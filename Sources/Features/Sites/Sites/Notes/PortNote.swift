@@ -1,4 +1,4 @@
-// The datagram with which a fixed site has another site connect to its clients' ports. Older agents drop it.
+// The datagram with which a fixed site has another site connect to its clients' ports.
 // Between the members of one site, it lists the ports that were ever open: see `PortSurvey.history`.
 
 package import Primitives

@@ -1,4 +1,4 @@
-// The datagram for facts that only some sites need: the others' certificates and forwarding addresses. Older agents drop it.
+// The datagram for facts that only some sites need: the others' certificates and forwarding addresses.
 
 internal import Primitives
 

@@ -1,4 +1,4 @@
-// The datagram in which a site tells how far its records at the DNS host are. Older agents drop it.
+// The datagram in which a site tells how far its records at the DNS host are.
 
 internal import Primitives
 

@@ -61,13 +61,6 @@ extension ZoneCore {
         : "run this on a member on the majority side"
       return [Risk(.memberUnaware, isolation, remedy: remedy)]
     }
-    if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
-      return [
-        Risk(
-          .memberUnaware, "\(older) runs a version without zone support, and would keep sending clients to \(node)",
-          remedy: "upgrade \(older), run `afloat server \(entry.pool)/\(entry.server) drain`")
-      ]
-    }
     let servers: [ServerRecord] =
       zone.desk.counted.filter { $0.name != node } + [zone.register[node]].compactMap(\.self)
     return ServerAdmission(
@@ -99,9 +92,8 @@ extension ZoneCore {
   }
 
   func progress(of node: NodeName) -> DrainProgress {
-    let older = membersWithoutZone
     // A member counts while its agent speaks, even if its heartbeats do not arrive.
-    let members = members.filter { !older.contains($0.name) }.map { member in
+    let members = members.map { member in
       let speaks = reports[member.name].map { Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
       return DrainProgress.Member(name: member.name, alive: member.alive || speaks, mayHold: member.mayHold)
     }
@@ -114,8 +106,7 @@ extension ZoneCore {
   func setDrain(_ intent: DrainIntent?, of node: NodeName) -> @Sendable () async -> [Unconfirmed] {
     guard var server = zone.register[node] else { return { [] } }
     server.drain.set(intent, zoneStamp)
-    let spread = record(RegisterPart(records: [server]))
-    return { await spread() + self.membersWithoutZone.map { Unconfirmed(node: $0) } }
+    return record(RegisterPart(records: [server]))
   }
 
   func shareDrains(with peer: NodeName) {

@@ -53,9 +53,6 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
 
   var zoneStamp: WriteStamp { WriteStamp(time: Clock.unixNanoseconds, author: plan.node) }
 
-  /// Members whose version knows no zone. Nothing of the zone waits for them.
-  var membersWithoutZone: [NodeName] { reports.filter { $0.value.report.zoneDigest == nil }.keys.sorted() }
-
   /// `only`: the view is for this server's row alone.
   func zoneView(only: NodeName? = nil) -> ZoneView {
     let drained = zone.state.drains.keys.filter { $0 == only ?? $0 && progress(of: $0).blockers(of: $0).isEmpty }
@@ -108,7 +105,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
       let last = pieces.removeLast()
       for piece in pieces { peers.send(Message.zone(piece), to: nil) }
       async let fault = zone.write()
-      let missing = await peers.spread(Command.recordZone(last), except: membersWithoutZone)
+      let missing = await peers.spread(Command.recordZone(last))
       return await (fault.map { [Unconfirmed(node: plan.node, fault: $0)] } ?? []) + missing
     }
   }

@@ -65,9 +65,6 @@ actor ZoneOrders: AgentPart, ClusterReading {
         "this member's clock is behind the last majority's, so the invitation counts from that later time "
           + "(if this clock is right, revoke the invitation after use)")
     }
-    warnings += core.membersWithoutZone.map {
-      "\($0) runs a version without zone support: it ignores joined servers and their drains"
-    }
     let ends = APITime(unixNanoseconds: end * 1_000_000_000)
     controls.record(
       "zone_invited", subject: labels.isEmpty ? "zone" : labels.joined(separator: ","),

@@ -96,9 +96,6 @@ extension RollingCluster {
       throw Refusal(
         .conflict, "all selected nodes are already drained: \(taken.shortList) (run `afloat undrain NODE` first)")
     }
-    if free.contains(where: { $0.serial != nil }), let older = core.membersWithoutZone.first {
-      throw Refusal(.conflict, "\(older) runs a version that ignores the drains of servers (upgrade it first)")
-    }
     for target in free where target.serial == nil {
       guard members.contains(where: { $0.name != target.name && $0.mayHold }) else {
         throw Refusal(.conflict, "\(target.name) cannot be drained: no other member is eligible for its VIPs")
@@ -112,7 +109,7 @@ extension RollingCluster {
     }
     if record.reboots, let target = free.first(where: { life(of: $0)?.boot == nil }) {
       throw Refusal(
-        .conflict, "\(target.name) reports no boot id, so its reboot cannot be detected (upgrade Afloat on that node)")
+        .conflict, "\(target.name) cannot read its boot id in /proc, so its reboot cannot be detected")
     }
     var warnings = poolWarnings(Set(free.map(\.name)))
     if free.contains(where: { $0.serial == nil }) { warnings += settlingWarnings(record) }

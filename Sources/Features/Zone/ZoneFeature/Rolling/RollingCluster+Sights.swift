@@ -112,8 +112,6 @@ extension RollingCluster {
         sight.ailment = "the balancer of \(member.name) does not report the health of the servers on \(node)"
         continue
       }
-      // Older versions tell nothing of checks, and a run may be their upgrade.
-      guard !core.membersWithoutZone.contains(member.name) else { continue }
       for server in servers
       where server.member == node && ordered[ServerName(pool: server.pool, server: server.server)] != .maint {
         sight.checks.append(

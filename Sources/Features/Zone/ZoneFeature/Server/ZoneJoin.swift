@@ -63,9 +63,10 @@ enum ZoneJoin {
         labels: standing.labels, coreNames: order.coreNames.isEmpty ? nil : order.coreNames
       ).save(in: order.stateDirectory)
       try Files.remove(claimPath(order.stateDirectory))
+      // A repeated join does not change the record.
       guard standing.hasDrain || !order.isDrained else {
         throw StartFailure(
-          "the server has joined but is not drained, because \(endpoint) runs an older release (run afloat drain)")
+          "the server has joined but is not drained, because an earlier attempt had no --drained (run afloat drain)")
       }
       return standing.cluster
     }

@@ -71,8 +71,7 @@ actor ZoneMembership: AgentPart, DrainControl {
     }
     guard deaf.count < membership.core.count else { return }
     if let seen: APIZoneServer = try? await look().seen {
-      // A member of an earlier release sends only the states.
-      lastDownPools = seen.down ?? seen.pools.filter { $0.value == .down }.keys.sorted()
+      lastDownPools = seen.down ?? []
     }
     sources.conditions += lastDownPools.map {
       Condition(
