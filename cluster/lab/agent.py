@@ -96,7 +96,7 @@ class Agent:
             status = _status_file(pid)
             if status.get("PPid", "").strip() == str(self.pid) and not status["State"].strip().startswith("Z"):
                 try:
-                    if os.path.basename(os.readlink(f"/proc/{pid}/exe")) == name:
+                    if os.path.basename(os.readlink(f"/proc/{pid}/exe")).removesuffix(" (deleted)") == name:
                         return int(pid)
                 except OSError:
                     pass

@@ -9,6 +9,7 @@ import subprocess
 import time
 
 from lab.agent import executables
+from support import child_arguments
 
 PAGE_WORDS = ("magic", "beat", "bootHigh", "bootLow", "nextSequence", "detectionNanoseconds")
 
@@ -81,12 +82,12 @@ def configuration(lan, node, heartbeat=20, dead_after=3, vips=None, key=b"k" * 3
         "group": {"address": "239.255.70.76", "port": 7076}, "keys": [list(key)], "heartbeat": span(heartbeat),
         "deadAfter": dead_after, "aloneAfter": span(500), "digest": 42,
         "members": [{"name": host.name, "addresses": [host.address], "role": "voter"} for host in lan.nodes],
-        "vips": [],
+        "vips": [], "services": [],
     }
     for name, addresses in vips.items():
         vip = {
             "name": name, "interface": "eth0", "prefer": [host.name for host in lan.nodes], "failback": {"never": {}},
-            "requires": [], "announce": span(60_000)}
+            "requires": [], "announce": span(60_000), "labels": [], "hook": {"hasStates": False, "sandbox": True}}
         vip.update(addresses if isinstance(addresses, dict) else {"addresses": addresses})
         parts = [prefix.split("/") for prefix in vip["addresses"]]
         vip["addresses"] = [{"address": address, "length": int(length)} for address, length in parts]
@@ -109,8 +110,8 @@ class BareElector:
         os.ftruncate(self.page, 4096)
         program = os.path.join(executables(), "afloat-elector")
         self.process = host.start(
-            "bash", "-c", f'exec "$0" --user {user} 3<&{theirs.fileno()} 4<&{self.page}', program, log="elector.log",
-            pass_fds=(theirs.fileno(), self.page), env={**os.environ, **(environment or {})})
+            "bash", "-c", f'exec "$0" "$@" 3<&{theirs.fileno()} 4<&{self.page}', program, *child_arguments(user),
+            log="elector.log", pass_fds=(theirs.fileno(), self.page), env={**os.environ, **(environment or {})})
         theirs.close()
         self.socket = ours
         if settings is not None:

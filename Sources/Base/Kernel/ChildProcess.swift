@@ -14,30 +14,52 @@ package struct ChildProcess: ~Copyable, Sendable {
   package static func start(
     _ path: String, arguments: [String], descriptors: [Int32]
   ) throws(SystemError) -> ChildProcess {
+    try start(path, named: path, arguments: arguments, descriptors: Array(zip(descriptors, Int32(3)...)))
+  }
+
+  /// The same for an open program. The child's command line has the program's path, but the kernel names the process after
+  /// the descriptor, so the child should name itself.
+  package static func start(
+    _ program: OpenProgram, arguments: [String], descriptors: [Int32]
+  ) throws(SystemError) -> ChildProcess {
+    let place = OpenProgram.childDescriptor
+    precondition(3 + descriptors.count <= Int(place), "the program's descriptor comes last")
+    return try start(
+      "/proc/self/fd/\(place)", named: program.path, arguments: arguments,
+      descriptors: Array(zip(descriptors, Int32(3)...)) + [(program.file.raw, place)])
+  }
+
+  /// `descriptors` has ours and the child's number of each, in rising order of the child's.
+  private static func start(
+    _ path: String, named name: String, arguments: [String], descriptors: [(Int32, Int32)]
+  ) throws(SystemError) -> ChildProcess {
     var actions = posix_spawn_file_actions_t()
     posix_spawn_file_actions_init(&actions)
     defer { posix_spawn_file_actions_destroy(&actions) }
     // First out of the way of the targets, then into place.
     var moved: [Int32] = []
     defer { for raw in moved { close(raw) } }
-    for raw in descriptors {
-      moved.append(try checkedCall("duplicate a descriptor") { fcntl(raw, F_DUPFD_CLOEXEC, Int32(64)) })
-    }
-    for (offset, raw) in moved.enumerated() {
-      posix_spawn_file_actions_adddup2(&actions, raw, Int32(3 + offset))
+    var next: Int32 = 3
+    for (raw, target) in descriptors {
+      let copy = try checkedCall("duplicate a descriptor") { fcntl(raw, F_DUPFD_CLOEXEC, Int32(64)) }
+      moved.append(copy)
+      for unused in next..<target { posix_spawn_file_actions_addclose(&actions, unused) }
+      posix_spawn_file_actions_adddup2(&actions, copy, target)
+      next = target + 1
     }
     // SwiftNIO's connections are not close-on-exec.
-    let code: Int32 = afloat_spawn_closes_from(&actions, Int32(3 + moved.count))
-    guard code == 0 else { throw SystemError("start \(path)", code: code) }
-    return try spawn(path, arguments: arguments, &actions, ownGroup: false, environment: nil)
+    let code: Int32 = afloat_spawn_closes_from(&actions, next)
+    guard code == 0 else { throw SystemError("start \(name)", code: code) }
+    return try spawn(path, named: name, arguments: arguments, &actions, ownGroup: false, environment: nil)
   }
 
   /// - Parameters:
+  ///   - name: the first word of the command line; nil is `path`.
   ///   - ownGroup: the child leads a process group of its own.
   ///   - environment: nil is ours.
   static func spawn(
-    _ path: String, arguments: [String], _ actions: inout posix_spawn_file_actions_t, ownGroup: Bool,
-    environment: [String]?
+    _ path: String, named name: String? = nil, arguments: [String], _ actions: inout posix_spawn_file_actions_t,
+    ownGroup: Bool, environment: [String]?
   ) throws(SystemError) -> ChildProcess {
     var attributes = posix_spawnattr_t()
     posix_spawnattr_init(&attributes)
@@ -54,7 +76,7 @@ package struct ChildProcess: ~Copyable, Sendable {
     posix_spawnattr_setflags(&attributes, Int16(flags))
 
     var pid: pid_t = 0
-    var argv: [UnsafeMutablePointer<CChar>?] = ([path] + arguments).map { strdup($0) } + [nil]
+    var argv: [UnsafeMutablePointer<CChar>?] = ([name ?? path] + arguments).map { strdup($0) } + [nil]
     defer { for argument in argv { free(argument) } }
     var variables = environment.map { $0.map { strdup($0) } + [nil] } ?? []
     defer { for variable in variables { free(variable) } }
@@ -66,7 +88,7 @@ package struct ChildProcess: ~Copyable, Sendable {
     if code == ENOEXEC, ownGroup, path != "/bin/sh" {
       return try spawn("/bin/sh", arguments: [path] + arguments, &actions, ownGroup: true, environment: environment)
     }
-    guard code == 0 else { throw SystemError("start \(path)", code: code) }
+    guard code == 0 else { throw SystemError("start \(name ?? path)", code: code) }
     return try watched(pid, ownGroup: ownGroup)
   }
 

@@ -20,7 +20,6 @@ package final class GateDeadlines: @unchecked Sendable {
   // Unchecked: the mapping is only ever accessed through atomics, and lives as long as this object.
   private let descriptor: FileDescriptor
   private let words: UnsafeMutablePointer<Atomic<UInt64>>
-  private let mappedCount: Int
 
   /// As CGate/kernel/GateLayout.h lays it out: the words of a kind, slot by slot, then those of the next.
   package static let slotCount = 256
@@ -32,22 +31,14 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
   package init(mapping file: consuming FileDescriptor) throws(SystemError) {
-    var count = Self.wordCount
-    var address = mmap(nil, count * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
-    // During an upgrade, an older agent may restart its elector from the new file. Its array ends before one of these.
-    // The kernel pads an array to whole pages, so large pages may accept a later end. No program reads that padding.
-    for end in [Kind.relay, .quorum, .steer, .serve] where address == MAP_FAILED && errno == EINVAL {
-      count = end.rawValue * Self.slotCount
-      address = mmap(nil, count * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
-    }
+    let address = mmap(nil, Self.wordCount * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
     guard let address, address != MAP_FAILED else { throw .last("mmap the kernel gate's eBPF map") }
     descriptor = file
-    mappedCount = count
     // Atomic<UInt64> has the layout of the integer.
-    words = address.bindMemory(to: Atomic<UInt64>.self, capacity: count)
+    words = address.bindMemory(to: Atomic<UInt64>.self, capacity: Self.wordCount)
   }
 
-  deinit { munmap(words, mappedCount * 8) }
+  deinit { munmap(words, Self.wordCount * 8) }
 
   /// For a child that is to map it as well.
   package var rawDescriptor: Int32 { descriptor.raw }
@@ -148,13 +139,11 @@ package final class GateDeadlines: @unchecked Sendable {
 
   func store(_ value: UInt64, _ kind: Kind, _ slot: Int) {
     precondition((0..<Self.slotCount).contains(slot))
-    let index = kind.rawValue * Self.slotCount + slot
-    if index < mappedCount { words[index].store(value, ordering: .releasing) }
+    words[kind.rawValue * Self.slotCount + slot].store(value, ordering: .releasing)
   }
 
   func load(_ kind: Kind, _ slot: Int) -> UInt64 {
     precondition((0..<Self.slotCount).contains(slot))
-    let index = kind.rawValue * Self.slotCount + slot
-    return index < mappedCount ? words[index].load(ordering: .acquiring) : 0
+    return words[kind.rawValue * Self.slotCount + slot].load(ordering: .acquiring)
   }
 }

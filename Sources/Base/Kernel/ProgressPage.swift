@@ -19,26 +19,15 @@ package final class ProgressPage: Sendable {
   /// Each worker has a cache line of its own.
   private static let wordsPerWorker = 8
   private static let byteCount = workerLimit * wordsPerWorker * 8
-  private static let magic: UInt64 = 0x4146_4c4f_4154_0101
-  private static let magicWord = 1
 
   private let memory: SharedMemory
 
   package init() throws(SystemError) {
     memory = try SharedMemory(name: "afloat-progress", byteCount: Self.byteCount)
-    reset()
   }
 
   package init(mapping file: consuming FileDescriptor) throws(SystemError) {
     memory = try SharedMemory(mapping: file, byteCount: Self.byteCount)
-  }
-
-  /// Nil under an older agent, which passes no page.
-  package static func inherited(at raw: Int32) -> ProgressPage? {
-    guard FileDescriptor.isOpen(raw), let page = try? ProgressPage(mapping: FileDescriptor(owning: raw)),
-      page.memory.load(magicWord) == magic
-    else { return nil }
-    return page
   }
 
   package var rawDescriptor: Int32 { memory.descriptor.raw }
@@ -48,18 +37,19 @@ package final class ProgressPage: Sendable {
 
   /// Call this only while no balancer runs.
   package func reset() {
-    for word in 0..<memory.wordCount { memory.store(word == Self.magicWord ? Self.magic : 0, in: word) }
+    for word in 0..<memory.wordCount { memory.store(0, in: word) }
   }
 
-  /// The page stays mapped until the process ends. Without a place in a page, the counter is in private memory.
-  package static func counter(of worker: Int, in page: ProgressPage?) -> Counter {
-    guard let page, worker < workerLimit else {
-      let line = UnsafeMutableRawPointer.allocate(byteCount: wordsPerWorker * 8, alignment: wordsPerWorker * 8)
+  /// The page stays mapped until the process ends. Beyond `workerLimit`, the counter is in private memory.
+  package func counter(of worker: Int) -> Counter {
+    guard worker < Self.workerLimit else {
+      let line = UnsafeMutableRawPointer.allocate(
+        byteCount: Self.wordsPerWorker * 8, alignment: Self.wordsPerWorker * 8)
       let word = line.bindMemory(to: Atomic<UInt64>.self, capacity: 1)
       word.initialize(to: Atomic(0))
       return Counter(word: word)
     }
-    _ = Unmanaged.passRetained(page)
-    return Counter(word: page.memory.words + worker * wordsPerWorker)
+    _ = Unmanaged.passRetained(self)
+    return Counter(word: memory.words + worker * Self.wordsPerWorker)
   }
 }

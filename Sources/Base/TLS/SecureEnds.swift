@@ -63,9 +63,9 @@ package final class SecureServer: Sendable {
   package init(_ tls: ServerTLS, speaksHTTP2: Bool = false) {
     self.speaksHTTP2 = speaksHTTP2
     var terms = tls
-    (terms.name, terms.followsHost, terms.sharedWay) = (nil, nil, nil)
+    (terms.name, terms.followsHost, terms.sharedWay) = (nil, false, nil)
     sharedWay = tls.sharedWay
-    followsHost = tls.followsHost == true || tls.sharedWay != nil
+    followsHost = tls.followsHost || tls.sharedWay != nil
     self.terms = terms
     name = tls.name ?? ""
   }
@@ -131,7 +131,7 @@ extension PoolConfiguration {
     let isOwnPort = (check.port ?? server.endpoint.port) == server.endpoint.port
     guard check.usesTLS ?? (server.tls != nil && isOwnPort) else { return nil }
     var tls = named(checked(server.tls), for: server)
-    if tls.followsHost == true, case .http(_, _, let host?, _) = check.kind {
+    if tls.followsHost, case .http(_, _, let host?, _) = check.kind {
       tls.name = SecureServer.name(inHost: host.utf8) ?? tls.name
     }
     return tls
@@ -140,7 +140,7 @@ extension PoolConfiguration {
   /// A server's TLS with the check's own `verify`.
   func checked(_ tls: ServerTLS?) -> ServerTLS {
     var tls = tls ?? ServerTLS()
-    if check.verifies == false { (tls.verifies, tls.authorities) = (false, nil) }
+    if !check.verifies { (tls.verifies, tls.authorities) = (false, nil) }
     return tls
   }
 

@@ -103,10 +103,10 @@ package enum ConfigurationSummary {
   package static func lines(of dns: DNSConfiguration) -> [String] {
     let sites = dns.sites.map { site in
       let place = site.name == dns.dynamicSite ? "dynamic" : site.addresses.map(\.description).joined(separator: ", ")
-      return "\(site.name) (\(site.name == dns.site && dns.isOneCluster != true ? "here, " : "")\(place))"
+      return "\(site.name) (\(site.name == dns.site && !dns.isOneCluster ? "here, " : "")\(place))"
     }
     let witness = dns.witness.map { ["witness (\(dns.isWitness ? "here, " : "")\($0))"] } ?? []
-    let places = dns.isOneCluster == true ? ["each site's addresses"] : dns.endpoints.map(\.description)
+    let places = dns.isOneCluster ? ["each site's addresses"] : dns.endpoints.map(\.description)
     let ways =
       (dns.endpoints.isEmpty ? [] : ["answers on " + places.joined(separator: ", ")])
       + (dns.update.map { ["updates the DNS zone \($0.zoneWords) at \($0.title)"] } ?? [])

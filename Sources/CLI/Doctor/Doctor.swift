@@ -325,7 +325,7 @@ package struct Doctor: Sendable {
     let stalls = measuring?.wait() ?? []
     findings += BondLook.judge(
       silence: configuration?.bondSilence ?? .zero, detection: cluster.heartbeat * Int64(cluster.deadAfter),
-      shortestLease: (cluster.vips.compactMap(\.lease) + (cluster.services ?? []).map(\.lease)).min())
+      shortestLease: (cluster.vips.compactMap(\.lease) + cluster.services.map(\.lease)).min())
     let survivesPauses: Bool = cluster.vips.allSatisfy { $0.announcement == .arp || $0.servers == .leaseHolder }
     findings.append(
       Stalls.judge(

@@ -94,7 +94,7 @@ enum ListenerLook {
   private static func ports(of vip: VIPConfiguration, _ cluster: ElectorConfiguration, _ sockets: [ProgramSocket])
     -> [TransportPort]
   {
-    var named: [TransportPort] = (cluster.services ?? []).filter { $0.vip == vip.name }.flatMap(\.ports).map {
+    var named: [TransportPort] = cluster.services.filter { $0.vip == vip.name }.flatMap(\.ports).map {
       TransportPort($0)
     }
     named += vip.requiredPorts

@@ -38,7 +38,7 @@ struct ElectorPlan: Sendable {
     guard configuration.members.count <= MemberIndex.limit else {
       throw PlanFault("\(configuration.members.count) members exceed the limit of \(MemberIndex.limit)")
     }
-    guard configuration.services?.count ?? 0 <= ServiceLimits.services else {
+    guard configuration.services.count <= ServiceLimits.services else {
       throw PlanFault("the services exceed the limit of \(ServiceLimits.services)")
     }
     guard configuration.vips.count <= VIPIndex.limit else {
@@ -85,7 +85,7 @@ struct ElectorPlan: Sendable {
           pauseTolerance: $0.announcement == .arp && $0.handover != .offers
             ? configuration.pauseTolerance ?? .zero : .zero, group: $0.group)
       },
-      services: (configuration.services ?? []).map {
+      services: configuration.services.map {
         .init(
           name: $0.slotName, lease: $0.lease, node: configuration.node, prefer: $0.prefer,
           among: configuration.members.filter { $0.role == .voter }.map(\.name))
@@ -122,7 +122,7 @@ struct ElectorPlan: Sendable {
 
   /// The one that the VIP follows, by the hash of its slot's name; 0 for none.
   private static func service(of vip: VIPConfiguration, _ configuration: ElectorConfiguration) -> UInt64 {
-    configuration.services?.first { $0.vip == vip.name }.map { StableHash.hash($0.slotName) } ?? 0
+    configuration.services.first { $0.vip == vip.name }.map { StableHash.hash($0.slotName) } ?? 0
   }
 
   /// The path by whose addresses members reach each other beside the VIP, so that its connections can be kept. Nil where it has none.
@@ -208,7 +208,7 @@ struct ElectorPlan: Sendable {
   /// The same with other VIPs behind the kernel gate; nil if nothing changes.
   func gated(by slots: [String: Int]) -> ElectorPlan? {
     guard let present = configuration.gateSlots,
-      (configuration.vips.map(\.name) + (configuration.services ?? []).map(\.slotName)).contains(where: {
+      (configuration.vips.map(\.name) + configuration.services.map(\.slotName)).contains(where: {
         present[$0] != slots[$0]
       })
     else { return nil }

@@ -15,13 +15,14 @@ package enum ElectorProgram {
   static let heartbeatPriority: Int32 = 20
   static let handsPriority: Int32 = 10
 
-  /// Runs as a child of the agent: control socket at descriptor 3, shared page at 4, `--user NAME` as only argument; at 5 a
+  /// Runs as a child of the agent: control socket at descriptor 3, shared page at 4, the arguments of `ChildLaunch`; at 5 a
   /// packet socket, where the agent could open one.
   /// Returns the exit status.
   package static func run(arguments: [String]) -> Int32 {
     // The agent says when to stop, by a message or by its own end; a terminal's Ctrl-C is meant for the agent.
     Signals.ignoreRequestsToEnd()
-    guard arguments.count == 3, arguments[1] == "--user" else {
+    Threads.name("afloat-elector")
+    guard let launch = ChildLaunch(commandLine: arguments) else {
       Console.error("afloat-elector is started by `afloat agent` (with --user NAME); do not run it directly")
       return 2
     }
@@ -30,12 +31,16 @@ package enum ElectorProgram {
       return 2
     }
     let control = ControlSocket(owning: FileDescriptor(owning: 3))
+    if let mismatch = launch.mismatch {
+      Reporter(control: control, warnings: []).report(.failed(mismatch))
+      return 1
+    }
     let file = FileDescriptor(owning: 4)
     let packets = PacketSocket.inherited(at: 5)
     var warnings = Privileges.claimRealTime(priority: heartbeatPriority).map(\.description)
     let dropped: String?
     do throws(SystemError) {
-      dropped = try Privileges.drop(to: arguments[2], keeping: [.netAdmin, .netRaw])
+      dropped = try Privileges.drop(to: launch.user, keeping: [.netAdmin, .netRaw])
     } catch {
       Reporter(control: control, warnings: []).report(.failed("\(error)"))
       return 1

@@ -59,7 +59,7 @@ struct GateRefresh {
     }
     for service in 0..<ServiceLimits.services {
       let thing = service < node.serviceCount ? node.serviceThing(service) : 0
-      let name = plan.configuration.services?.first { StableHash.hash($0.slotName) == thing }?.slotName
+      let name = plan.configuration.services.first { StableHash.hash($0.slotName) == thing }?.slotName
       let slot = name.flatMap { plan.configuration.gateSlots?[$0] } ?? Self.none
       guard slot != services[service] else { continue }
       shutService(service)

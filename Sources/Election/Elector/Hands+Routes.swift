@@ -38,7 +38,7 @@ extension Hands {
 
   /// A restart of the routing daemon or a session's flap moves the VIP, but leaves this node able to serve.
   func keepsConnections(despite standing: VIPStanding) -> Bool {
-    standing.isUnrouted == true && !standing.strict && tunnel.hasWorked
+    standing.isUnrouted && !standing.strict && tunnel.hasWorked
       && plan.offeredVIPs.contains { $0.name == standing.vip && !$0.servers.areSteered }
   }
 

@@ -73,7 +73,7 @@ final class Hands: @unchecked Sendable {
   var checks: [String: VIPChecks] = [:]
   private var siteWatchdog = PulseWatchdog(cause: "the agent or the balancer does not respond")
   private var cloudWatchdog = PulseWatchdog(cause: "the agent does not respond")
-  /// Nil under an older agent.
+  /// Nil until the first `standings`.
   var progress: ProgressPage?
   var balancerWatchdog = BalancerWatchdog()
   var pathWatch = PathWatch()
@@ -229,7 +229,7 @@ final class Hands: @unchecked Sendable {
       reporter.report(.handoverCancelled(vip: names.vip(vip)))
     case .moveRefused(let vip, let refusal): reporter.report(.moveRefused(vip: names.vip(vip), why: refusal.words))
     case .lease(let thing, let number):
-      guard let service = plan.configuration.services?.first(where: { StableHash.hash($0.slotName) == thing }) else {
+      guard let service = plan.configuration.services.first(where: { StableHash.hash($0.slotName) == thing }) else {
         return
       }
       reporter.report(.lease(service: service.name, number: number))

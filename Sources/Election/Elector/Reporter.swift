@@ -49,7 +49,7 @@ final class Reporter {
     guard var packet = received else { return nil }
     descriptors(&packet.descriptors)
     do { return try MessageCoding.decode(ElectorCommand.self, from: packet.bytes) } catch {
-      throw ReporterFault(description: "the agent sent a message that cannot be read: \(error)")
+      throw ReporterFault(description: "the agent sent a message that cannot be read (\(error)): \(ChildLaunch.remedy)")
     }
   }
 

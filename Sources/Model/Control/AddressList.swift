@@ -66,20 +66,20 @@ extension RouteConfiguration.Action {
 
 extension RouteConfiguration {
   /// The paths of the address lists in its conditions.
-  package var addressFiles: [String] { [match, exception].flatMap { ($0.sourceFiles ?? []) + ($0.peerFiles ?? []) } }
+  package var addressFiles: [String] { [match, exception].flatMap { $0.sourceFiles + $0.peerFiles } }
 }
 
 extension ListenerConfiguration {
   /// The paths of all its address lists.
-  package var addressFiles: Set<String> { Set(routes.flatMap(\.addressFiles) + (forwardedTrustFiles ?? [])) }
+  package var addressFiles: Set<String> { Set(routes.flatMap(\.addressFiles) + forwardedTrustFiles) }
 
-  package var trustsProxies: Bool { !forwardedTrust.isEmpty || forwardedTrustFiles != nil }
+  package var trustsProxies: Bool { !forwardedTrust.isEmpty || !forwardedTrustFiles.isEmpty }
 
   /// A missing list may have allowed or denied any client. So its routes refuse every request that they might have matched.
   package func lockingRoutes(without missing: Set<String>) -> ListenerConfiguration {
-    let lacksSource = forwardedClient != nil && !missing.isDisjoint(with: forwardedTrustFiles ?? [])
+    let lacksSource = forwardedClient != nil && !missing.isDisjoint(with: forwardedTrustFiles)
     func isUnknown(_ match: RouteConfiguration.Match) -> Bool {
-      lacksSource && match.testsSource || !missing.isDisjoint(with: (match.sourceFiles ?? []) + (match.peerFiles ?? []))
+      lacksSource && match.testsSource || !missing.isDisjoint(with: match.sourceFiles + match.peerFiles)
     }
     var listener = self
     for (place, route) in routes.enumerated() {
@@ -90,8 +90,8 @@ extension ListenerConfiguration {
       var locked = RouteConfiguration(name: route.name, action: .locked)
       locked.match = route.match
       if isUnknown(route.match) {
-        (locked.match.sources, locked.match.sourceFiles) = ([], nil)
-        (locked.match.peers, locked.match.peerFiles) = (nil, nil)
+        (locked.match.sources, locked.match.sourceFiles) = ([], [])
+        (locked.match.peers, locked.match.peerFiles) = ([], [])
       }
       if !isUnknown(route.exception) { locked.exception = route.exception }
       // With `auth`, the listener keeps removing the headers that clients must not forge.

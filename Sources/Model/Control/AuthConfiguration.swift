@@ -31,7 +31,7 @@ package struct PasswordFile: Codable, Equatable, Sendable, CustomStringConvertib
   /// Lines of `USER:HASH`. Empty while the file is unread, and then nobody is admitted.
   package var entries = ""
   /// Tells a file without users from an unusable one.
-  package var isRead: Bool?
+  package var isRead: Bool = false
 
   package init(path: String) { self.path = path }
 

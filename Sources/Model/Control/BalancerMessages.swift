@@ -6,6 +6,7 @@ package enum ProxyMode: String, Codable, Sendable { case http, tcp }
 
 package enum ForwardedStyle: String, Codable, Sendable {
   case xForwarded = "x-forwarded"
+  case xForwardedFor = "x-forwarded-for"
   case forwarded, both, none
 }
 
@@ -14,8 +15,8 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
     package var requestHead = TimeSpan.seconds(10)
     package var idle = TimeSpan.seconds(60)
     package var clientBody = TimeSpan.seconds(30)
-    /// True: any byte renews `clientBody`, as long as connections are not short. Nil: only a KiB does.
-    package var allowsSlowBodies: Bool? = true
+    /// True: any byte renews `clientBody`, as long as connections are not short. False: only a KiB does.
+    package var allowsSlowBodies: Bool = true
     package var tunnel = TimeSpan.seconds(3600)
     /// In place of `tunnel` once either side has closed its direction.
     package var halfClosed: TimeSpan?
@@ -28,13 +29,12 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
     /// Nil: no limit.
     package var bodyByteCount: Int64?
     package var connectionsPerSource: Int?
-    /// Of one connection of HTTP/2; nil: `usualStreams`.
-    package var streams: Int?
-    package static let usualStreams = 100
+    /// Of one connection of HTTP/2.
+    package var streams: Int = 100
     package init() {}
   }
-  /// `yes` allows HTTP/2 with prior knowledge on plain ports too.
-  package enum HTTP2: String, Codable, Sendable { case yes, no }
+  /// With `tls`, the ports with TLS offer HTTP/2. `yes` allows it with prior knowledge on plain ports too.
+  package enum HTTP2: String, Codable, Sendable { case tls, yes, no }
   package var name: String
   package var mode: ProxyMode
   /// In the order of the file. Worker w's socket for bind b is the b × threads + w th descriptor of `listen`.
@@ -49,30 +49,27 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var servedByHeader: String?
   package var forwardedTrust: [AddressPrefix]
   /// The paths of address lists with further trusted proxies.
-  package var forwardedTrustFiles: [String]?
+  package var forwardedTrustFiles: [String] = []
   package var forwardedStyle: ForwardedStyle
   /// Whether servers get X-Forwarded-Port; nil: only where the request's Host names the same port.
   package var forwardedPort: Bool?
-  /// True: servers get X-Forwarded-For alone. The style is `none` then, which an older balancer understands.
-  package var forwardedForAlone: Bool?
   /// False: requests and answers get no Via.
-  package var forwardedVia: Bool?
+  package var forwardedVia: Bool = true
   /// True: fields with "_" in their names reach servers.
-  package var forwardedUnderscores: Bool?
+  package var forwardedUnderscores: Bool = false
   /// The header in which trusted peers name their client, in lower case.
   package var forwardedClient: String?
   /// The only forwarded headers that are accepted from trusted peers, in lower case; nil: all.
   package var forwardedKeep: [String]?
   package var compress: CompressionConfiguration?
   /// Single statuses come before classes.
-  package var errorPages: [ErrorPage]?
+  package var errorPages: [ErrorPage] = []
   package var timeouts: Timeouts
   package var limits: Limits
-  /// TCP keepalive towards clients; nil: the system's.
-  package var keepalive: TimeSpan? = .seconds(60)
+  /// TCP keepalive towards clients.
+  package var keepalive: TimeSpan = .seconds(60)
   package var tls: ListenerTLS?
-  /// Nil: ports with TLS offer HTTP/2.
-  package var http2: HTTP2?
+  package var http2: HTTP2 = .tls
 
   package init(
     name: String, mode: ProxyMode, bind: [Endpoint], pool: String, servedByHeader: String? = nil,
@@ -104,10 +101,9 @@ package struct BalancerConfiguration: Codable, Equatable, Sendable {
   package var accessLog: AccessLogConfiguration?
   package var dns: DNSConfiguration?
   /// The pools of direct listeners. They have clients, although the balancer only checks them.
-  package var directPools: [String]?
-  /// Nil: the defaults.
-  package var cache: CacheLimits?
-  package var addressLists: [AddressList]?
+  package var directPools: [String] = []
+  package var cache: CacheLimits = CacheLimits()
+  package var addressLists: [AddressList] = []
   /// Nil: nobody asks for `ProxyFigures`.
   package var proxyNames: ProxyNames?
 
@@ -127,6 +123,7 @@ package struct BalancerConfiguration: Codable, Equatable, Sendable {
 /// What operators asked of a server.
 package enum ServerAdministration: String, Codable, Sendable { case ready, drain, maint }
 
+/// A standalone balancer stores these in `servers.json`, so a new field must be optional.
 package struct ServerOrder: Codable, Equatable, Sendable {
   package var pool: String
   package var server: String
@@ -290,11 +287,11 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   package var dns: DNSFigures?
   /// Nil unless a route has `cache`.
   package var cache: CacheStatus?
-  /// By pool: a message about real hosts whose requests fail in the TLS handshake with its servers. Nil without any.
-  package var hostOutages: [String: String]?
-  /// By `pool/server`: the latest error of a server that fails requests, but cannot be ejected. Nil without any.
-  package var failingServers: [String: String]?
-  package var errorFindings: [ErrorFinding]?
+  /// By pool: a message about real hosts whose requests fail in the TLS handshake with its servers.
+  package var hostOutages: [String: String] = [:]
+  /// By `pool/server`: the latest error of a server that fails requests, but cannot be ejected.
+  package var failingServers: [String: String] = [:]
+  package var errorFindings: [ErrorFinding] = []
 
   package init(pools: [PoolStatus], listeners: [ListenerStatus], warnings: [String]) {
     self.pools = pools

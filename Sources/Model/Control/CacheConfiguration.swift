@@ -3,8 +3,6 @@
 package import Primitives
 
 package struct CacheConfiguration: Codable, Equatable, Sendable {
-  package static let trackingParameters: [String] = ["utm_*", "fbclid", "gclid"]
-
   /// An older copy is not served.
   package var lastGood: TimeSpan = .seconds(24 * 3600)
   /// Responses that demand revalidation are kept too.
@@ -12,8 +10,7 @@ package struct CacheConfiguration: Codable, Equatable, Sendable {
   /// In these four lists, an entry that ends in "*" stands for all that begin so.
   package var ignoreCookies: [String] = []
   package var ignoreHeaders: [String] = []
-  /// Nil: `trackingParameters`.
-  package var ignoreQuery: [String]?
+  package var ignoreQuery: [String] = ["utm_*", "fbclid", "gclid"]
   /// Empty: all paths.
   package var only: [String] = []
   package var warm: [PageURL] = []

@@ -116,10 +116,10 @@ extension DNSConfiguration {
     var returned = isFenced ? refusal : route
     guard mode == .http else {
       // TCP has no field for a mark, so a connection from another site counts as forwarded.
-      let listed = lists.filter { route.match.peerFiles?.contains($0.path) == true }.flatMap(\.networks)
-      let peers = route.match.peers.map { $0 + listed }
-      let matching = others.filter { address in peers?.contains { $0.contains(address) } ?? true }
-      returned.match.peerFiles = nil
+      let listed = lists.filter { route.match.peerFiles.contains($0.path) }.flatMap(\.networks)
+      let peers = route.match.peers + listed
+      let matching = others.filter { address in !route.match.testsPeer || peers.contains { $0.contains(address) } }
+      returned.match.peerFiles = []
       returned.match.peers = matching.compactMap { AddressPrefix(address: $0, length: $0.bitCount) }
       return matching.isEmpty ? [onward] : [returned, onward]
     }
@@ -138,9 +138,9 @@ extension DNSConfiguration {
         action: .respond(status: status, body: words + "\n", fields: [.init(name: "Cache-Control", value: "no-store")]))
     }
     let word = names.allSatisfy(isExclusive) ? "active" : "fit"
-    func verdict(_ suffix: String, _ isGood: Bool, isUnhealthy: Bool? = nil) -> RouteConfiguration {
+    func verdict(_ suffix: String, _ isGood: Bool, isUnhealthy: Bool = false) -> RouteConfiguration {
       let name = Self.healthRoute + ":" + (suffix.isEmpty ? "*" : suffix)
-      let state = isGood ? word + (isUnhealthy == true ? Self.unhealthySuffix : "") : "not \(word)"
+      let state = isGood ? word + (isUnhealthy ? Self.unhealthySuffix : "") : "not \(word)"
       var route = route(name, isGood ? 200 : 503, "\(site) is \(state)")
       route.match.paths = suffix.isEmpty ? [Self.healthPath, Self.healthPath + "/"] : ["\(Self.healthPath)/\(suffix)"]
       return route
@@ -149,14 +149,14 @@ extension DNSConfiguration {
     // Route 53 goes on checking a name that has left the file, and a failure would send its visitors to the static copy.
     if sites.count == 1 { rest.action = verdict("", orders.contains(where: \.servesHere)).action }
     rest.match.pathPrefixes = [Self.healthPath + "/"]
-    let whole = verdict("", orders.allSatisfy(\.servesHere), isUnhealthy: orders.contains { $0.isUnhealthy == true })
+    let whole = verdict("", orders.allSatisfy(\.servesHere), isUnhealthy: orders.contains(where: \.isUnhealthy))
     guard orders.count > Self.maximumHealthRouteCount else {
       return [whole] + orders.map { verdict($0.name, $0.servesHere, isUnhealthy: $0.isUnhealthy) } + [rest]
     }
     let shared = [("*up", true, false), ("*down", false, false), ("*unhealthy", true, true)].map {
       suffix, isGood, isUnhealthy in
       var route = verdict(suffix, isGood, isUnhealthy: isUnhealthy)
-      let alike = orders.filter { $0.servesHere == isGood && (isGood && $0.isUnhealthy == true) == isUnhealthy }
+      let alike = orders.filter { $0.servesHere == isGood && (isGood && $0.isUnhealthy) == isUnhealthy }
       route.match.paths = alike.map { "\(Self.healthPath)/\($0.name)" }
       return route
     }

@@ -82,7 +82,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     package var primary: Target?
     package var healthCheck: CheckURL?
     /// `update` changes only the address of the name's primary failover record, and of its health check.
-    package var updatesPrimary: Bool?
+    package var updatesPrimary: Bool = false
 
     package init(name: String, fullName: String, alias: String) {
       self.name = name
@@ -112,7 +112,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     package var server: Endpoint?
     /// The first of `zones`.
     package var zone: String
-    package var furtherZones: [String]?
+    package var furtherZones: [String] = []
     package var keyFile: String?
     package var provider: DNSProvider?
 
@@ -125,7 +125,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     package init(_ provider: DNSProvider) { (self.provider, zone) = (provider, provider.zones[0]) }
 
     /// The DNS zones that hold the names.
-    package var zones: [String] { provider?.zones ?? [zone] + (furtherZones ?? []) }
+    package var zones: [String] { provider?.zones ?? [zone] + furtherZones }
     package var zoneWords: String { zones.count == 1 ? zone : "\(zone) (and \(zones.count - 1) more)" }
     package var title: String { provider?.kind.title ?? server?.description ?? "" }
 
@@ -152,7 +152,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
   /// In a cluster, the holder of this VIP speaks for the site.
   package var vip: String?
   /// True if the sites are the members of one cluster. Each member then acts on the link like a standalone node.
-  package var isOneCluster: Bool?
+  package var isOneCluster: Bool = false
   /// Nil: Afloat answers no questions itself.
   package var port: UInt16? = 53
   package var linkPort: UInt16 = 7078

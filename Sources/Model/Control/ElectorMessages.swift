@@ -56,10 +56,9 @@ package struct VIPConfiguration: Codable, Hashable, Sendable {
   package var announce: TimeSpan
   /// The agent's hook: a program that is run when the VIP comes or goes.
   package var onChange: String?
-  /// Nil: the defaults.
-  package var hook: HookOptions?
-  /// For each of `addresses`, its label or an empty text. Nil without labels.
-  package var labels: [String]?
+  package var hook: HookOptions = HookOptions()
+  /// For each of `addresses`, its label or an empty text. Empty without labels.
+  package var labels: [String] = []
   /// Set if a cloud moves the VIP.
   package var reach: VIPReach?
   /// Set by `reach: bgp`.
@@ -103,8 +102,7 @@ package struct ElectorConfiguration: Codable, Equatable, Sendable {
   package var aloneAfter: TimeSpan
   package var members: [MemberConfiguration]
   package var vips: [VIPConfiguration]
-  /// Stateful services; nil from versions that know none.
-  package var services: [LeasedService]?
+  package var services: [LeasedService]
   /// Hash of the configuration file, shown by `members`.
   package var digest: UInt64
   /// VIP → its slot in the kernel gate's deadlines, whose descriptor comes with the message; nil without a gate. A VIP that
@@ -118,7 +116,7 @@ package struct ElectorConfiguration: Codable, Equatable, Sendable {
     keys: [[UInt8]], heartbeat: TimeSpan, deadAfter: Int, aloneAfter: TimeSpan, members: [MemberConfiguration],
     vips: [VIPConfiguration], services: [LeasedService] = [], digest: UInt64
   ) {
-    self.services = services.isEmpty ? nil : services
+    self.services = services
     self.clusterName = clusterName
     self.node = node
     self.interfaces = interfaces
@@ -162,7 +160,7 @@ package enum ElectorCommand: Codable, Sendable {
   /// The whole list of the VIPs that a drain leaves on this node for now.
   case deferDrain([String])
   /// For VIPs with requirements: whether this node meets them. VIPs that are not named stay as they were.
-  /// The first one carries the descriptor of the `ProgressPage`, which an older elector just closes.
+  /// The first one carries the descriptor of the `ProgressPage`.
   case standings([VIPStanding])
   /// VIPs that are not named keep their results.
   case checks([VIPChecks])
@@ -384,7 +382,7 @@ package struct ElectorStatus: Codable, Equatable, Sendable {
   /// Nil unless a VIP uses offers.
   package var steering: SteeringStatus?
   /// The connections that this elector has reset in planned handovers.
-  package var resetCount: Int?
+  package var resetCount: Int = 0
 
   package init(
     vips: [VIPStatus], members: [MemberStatus], dropped: [String: UInt64], worstStall: TimeSpan,

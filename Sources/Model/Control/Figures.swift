@@ -256,12 +256,12 @@ package struct AccessLogConfiguration: Codable, Equatable, Sendable {
   /// The text for the format `template`.
   package var template: String?
   /// True: ordinary requests are not logged.
-  package var onlyErrors: Bool?
-  /// Of the syslog header. Nil: `afloat-balancer`, and the number of local0.
-  package var tag: String?
-  package var facility: Int?
+  package var onlyErrors: Bool = false
+  /// Of the syslog header. The default facility is local0.
+  package var tag: String = "afloat-balancer"
+  package var facility: Int = 16
   /// For the format `hap`. `template` then has the placeholder of each one, in this order.
-  package var capture: [Capture]?
+  package var capture: [Capture] = []
 
   package init(target: Target, format: Format = .combined) {
     self.target = target

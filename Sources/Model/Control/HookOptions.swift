@@ -14,6 +14,6 @@ package struct HookOptions: Codable, Hashable, Sendable {
 
 extension VIPConfiguration {
   package func label(of address: IPAddress) -> String? {
-    labels.flatMap { zip(addresses, $0).first { $0.address == address && !$1.isEmpty }?.1 }
+    zip(addresses, labels).first { $0.address == address && !$1.isEmpty }?.1
   }
 }

@@ -1,6 +1,6 @@
 // How values travel between our processes: any `Codable` value as a compact, self-describing tree of bytes, without
 // Foundation. A keyed container is written as a count and (key, value) pairs, so a field that one side does not know is
-// skipped, and a message of a newer version can still be read during an upgrade.
+// skipped, and a member can read a newer member's message during an upgrade.
 //
 // Shape of one value: a tag byte, then
 //   0 nil · 1 false · 2 true · 3 integer (8 bytes, big-endian, two's complement) · 4 unsigned (8 bytes) · 5 double (8 bytes)

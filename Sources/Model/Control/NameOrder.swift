@@ -19,7 +19,7 @@ package struct NameOrder: Codable, Equatable, Sendable {
   /// The pools of this site may serve the name's clients, and its health path says 200.
   package var servesHere = false
   /// True for a manual name that stays at this site although it misses a requirement.
-  package var isUnhealthy: Bool?
+  package var isUnhealthy: Bool = false
   /// The site that gets the clients otherwise. While the name is leaving both are set, and only returned requests are served.
   package var forwardTo: String?
   /// The name is about to arrive, so its clients wait in the queues of its pools.

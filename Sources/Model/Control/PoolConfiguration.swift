@@ -46,8 +46,8 @@ package struct ServerConfiguration: Codable, Equatable, Sendable {
   /// In a cluster that spans sites: only the members at this site use the server.
   package var site: String?
   package var tls: ServerTLS?
-  /// True: it is in maintenance until an operator sets its state.
-  package var startsInMaintenance: Bool?
+  /// It is in maintenance until an operator sets its state.
+  package var startsInMaintenance: Bool = false
 
   package init(
     name: String, endpoint: Endpoint, hostName: String? = nil, weight: Int = 100, maximumConnections: Int? = nil,
@@ -72,7 +72,7 @@ package struct ServerConfiguration: Codable, Equatable, Sendable {
   }
 
   package func administration(under order: ServerOrder?) -> ServerAdministration {
-    startsInMaintenance == true && order?.overridesFile != true ? .maint : order?.administration ?? .ready
+    startsInMaintenance && order?.overridesFile != true ? .maint : order?.administration ?? .ready
   }
 
   /// False while its name is not known to have one.
@@ -116,15 +116,15 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
   }
   package var kind: Kind
   /// The steps of a tcp check behind its first. Each begins when the one before has got its answer.
-  package var laterSteps: [Step]?
+  package var laterSteps: [Step] = []
   /// Nil: the server's own.
   package var port: UInt16?
   /// Nil: the check speaks TLS if the server does, on the server's own port.
   package var usesTLS: Bool?
   /// False: the check accepts any certificate.
-  package var verifies: Bool?
+  package var verifies: Bool = true
   /// Of an HTTP check.
-  package var headers: [FieldText]?
+  package var headers: [FieldText] = []
   package var every = TimeSpan.seconds(2)
   package var timeout = TimeSpan.seconds(1)
   package var rise = 2
@@ -140,10 +140,10 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
 package struct PoolConfiguration: Codable, Equatable, Sendable {
   package static let maximumServerCount = 1024
 
-  package enum Reuse: String, Codable, Sendable { case never }
-  package enum Wire: String, Codable, Sendable { case h2 }
-  package enum OnDown: String, Codable, Sendable { case reset }
-  package enum OnFailback: String, Codable, Sendable { case reset }
+  package enum Reuse: String, Codable, Sendable { case safe, never }
+  package enum Wire: String, Codable, Sendable { case http1, h2 }
+  /// The fate of the open connections of a server that loses its place.
+  package enum Ending: String, Codable, Sendable { case finish, reset }
   package struct Timeouts: Codable, Equatable, Sendable {
     package var connect = TimeSpan.seconds(3)
     package var response = TimeSpan.seconds(60)
@@ -162,8 +162,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
     package var status: [Int] = []
     /// The wait before a server that took no connection is tried again; nil: only other servers are tried.
     package var pause: TimeSpan?
-    /// The first so many of `attempts` to connect stay with the server; nil: none.
-    package var sameServer: Int?
+    /// The first so many of `attempts` to connect stay with the server.
+    package var sameServer: Int = 0
     package init() {}
 
     package enum Cause: String, Codable, Sendable {
@@ -180,8 +180,7 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
     package var within = TimeSpan.seconds(10)
     package var eject = TimeSpan.seconds(30)
     package var atMostPercent = 50
-    /// Nil: yes.
-    package var requireProof: Bool?
+    package var requireProof: Bool = true
     package init() {}
   }
   /// Requests that wait while every server has reached `maximumConnections`.
@@ -242,30 +241,28 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var name: String
   package var balance: BalanceAlgorithm
   package var affinity: Affinity
-  /// True: the cookie of `affinity` is the application's own, and carries the server's tag in front of its value.
-  package var cookieSetByServer: Bool?
-  /// True: an answer that sets the balancer's cookie says `Cache-Control: private`.
-  package var cookiePrivate: Bool?
-  /// The status after the last failed attempt to connect; nil: 502. With 503 the sorry page answers, if there is one.
-  package var whenUnreachable: Int?
+  /// The cookie of `affinity` is the application's own, and carries the server's tag in front of its value.
+  package var cookieSetByServer: Bool = false
+  /// A response that sets the balancer's cookie says `Cache-Control: private`.
+  package var cookiePrivate: Bool = false
+  /// The status after the last failed attempt to connect. With 503 the sorry page answers, if there is one.
+  package var whenUnreachable: Int = 502
   /// They come before the listener's.
-  package var errorPages: [ErrorPage]?
+  package var errorPages: [ErrorPage] = []
   /// Responses of servers with these statuses are replaced by the error page.
-  package var interceptErrors: [ClosedRange<Int>]?
+  package var interceptErrors: [ClosedRange<Int>] = []
   /// Pools of one group give a client the server of the same name.
   package var affinityGroup: String?
   /// While this many servers are up, the others are down by design.
   package var expectUp: Int?
-  /// The name servers for this pool's host names; nil: the system's resolver.
-  package var resolvers: [Endpoint]?
-  /// Nil: connections to servers are reused where that is safe.
-  package var reuse: Reuse?
-  /// Nil: the servers speak HTTP/1.1.
-  package var `protocol`: Wire?
-  /// Nil: tunnels outlast their server's checks.
-  package var onDown: OnDown?
-  /// Nil: backups keep their clients when a regular server returns.
-  package var onFailback: OnFailback?
+  /// The name servers for this pool's host names; empty: the system's resolver.
+  package var resolvers: [Endpoint] = []
+  package var reuse: Reuse = .safe
+  package var `protocol`: Wire = .http1
+  /// For the tunnels of a server that fails its checks.
+  package var onDown: Ending = .finish
+  /// For the clients of backups when a regular server returns.
+  package var onFailback: Ending = .finish
   /// Servers get the port that the client connected to, plus this. Nil: they get their own.
   package var portOffset: Int?
   /// Its servers get clients only while this site has the lease of one of these names. Only the balancer sets it.
@@ -277,8 +274,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var ofService: ServiceServers?
   package var check: HealthCheckConfiguration
   package var timeouts = Timeouts()
-  /// TCP keepalive towards servers; nil: none.
-  package var keepalive: TimeSpan? = .seconds(60)
+  /// TCP keepalive towards servers.
+  package var keepalive: TimeSpan = .seconds(60)
   package var retry = Retry()
   package var stickyGrace = TimeSpan.seconds(30)
   /// A server that comes up gets its full share only after this time.

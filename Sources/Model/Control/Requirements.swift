@@ -6,7 +6,7 @@ package import Primitives
 /// A program that is run again and again; exit status 0 is good.
 package struct ScriptCheck: Codable, Hashable, Sendable {
   package var path: String
-  package var arguments: [String]?
+  package var arguments: [String] = []
   /// Set if the program asks systemd about this unit.
   package private(set) var unit: String?
   /// From start to start; a run that takes longer delays the next.
@@ -124,7 +124,7 @@ package struct VIPStanding: Codable, Equatable, Sendable {
   /// What is missing, in words; empty if nothing is.
   package var cause: String
   /// True if the node cannot announce the VIP by BGP.
-  package var isUnrouted: Bool?
+  package var isUnrouted: Bool = false
 
   package init(vip: String, eligible: Bool, strict: Bool, cause: String) {
     self.vip = vip

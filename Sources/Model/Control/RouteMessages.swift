@@ -6,8 +6,8 @@ package import Primitives
 package struct FieldText: Codable, Equatable, Sendable {
   package var name: String
   package var value: String
-  /// True: the value has placeholders.
-  package var isTemplate: Bool?
+  /// The value has placeholders.
+  package var isTemplate: Bool = false
 
   package init(name: String, value: String) {
     self.name = name
@@ -48,24 +48,26 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     /// All of them have to fit.
     package var fields: [Field] = []
     /// The same, with patterns as values.
-    package var fieldPatterns: [Field]?
+    package var fieldPatterns: [Field] = []
     package var sources: [AddressPrefix] = []
     /// The paths of address lists, whose entries are further alternatives.
-    package var sourceFiles: [String]?
-    /// The connection's address, also where a proxy names another client. Not nil if there are `peerFiles`.
-    package var peers: [AddressPrefix]?
-    package var peerFiles: [String]?
+    package var sourceFiles: [String] = []
+    /// The connection's address, also where a proxy names another client.
+    package var peers: [AddressPrefix] = []
+    package var peerFiles: [String] = []
     /// Names in the ClientHello, written like `hosts`; in mode tcp only.
-    package var serverNames: [String]?
-    package var serverNamePatterns: [String]?
-    package var query: [Field]?
-    package var cookies: [Field]?
+    package var serverNames: [String] = []
+    package var serverNamePatterns: [String] = []
+    package var query: [Field] = []
+    package var cookies: [Field] = []
     /// Common names of verified client certificates; empty: any such certificate.
     package var clientCertificate: [String]?
 
     package init() {}
     package var isEmpty: Bool { self == Match() }
-    package var testsSource: Bool { !sources.isEmpty || sourceFiles != nil }
+    package var testsSource: Bool { !sources.isEmpty || !sourceFiles.isEmpty }
+    package var testsPeer: Bool { !peers.isEmpty || !peerFiles.isEmpty }
+    package var testsServerName: Bool { !serverNames.isEmpty || !serverNamePatterns.isEmpty }
   }
 
   package enum Action: Codable, Equatable, Sendable {
@@ -112,14 +114,14 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   package var action: Action
   package var requestFields = FieldEdits()
   package var responseFields = FieldEdits()
-  package var onResponse: [ResponseRule]?
+  package var onResponse: [ResponseRule] = []
   /// `headers.always`. True: refusals get the response edits too.
-  package var editsRefusals: Bool?
+  package var editsRefusals: Bool = false
   package var rewrite: PrefixRewrite?
   /// A template for the whole path.
   package var pathRewrite: String?
   /// For `Location` in responses. Both sides are templates.
-  package var locationRewrites: [PrefixRewrite]?
+  package var locationRewrites: [PrefixRewrite] = []
   package var rateLimit: RateLimit?
   /// With it, `action` names the pool with the largest share.
   package var split: [PoolShare]?
@@ -127,7 +129,7 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   /// Nil: the listener's.
   package var compress: CompressionConfiguration?
   /// False: its requests stay out of the access log.
-  package var log: Bool?
+  package var log: Bool = true
   package var cache: CacheConfiguration?
 
   package init(name: String, action: Action) {
@@ -135,9 +137,7 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     self.action = action
   }
 
-  package var matchesServerName: Bool {
-    [match, exception].contains { $0.serverNames != nil || $0.serverNamePatterns != nil }
-  }
+  package var matchesServerName: Bool { match.testsServerName || exception.testsServerName }
   package var matchesCertificate: Bool { match.clientCertificate != nil || exception.clientCertificate != nil }
 
   /// Whether the route is an access rule: it has `auth`, responds with 4xx, or is locked.
@@ -168,21 +168,21 @@ extension RouteConfiguration.Match {
   }
 
   private var patternWords: [String] {
-    (fieldPatterns ?? []).map { "header_regex \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
+    fieldPatterns.map { "header_regex \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
   }
 
   private var valueWords: [String] {
-    func words(_ key: String, _ fields: [Field]?) -> [String] {
-      (fields ?? []).map { "\(key) \($0.name): \($0.values.joined(separator: "\t"))" }
+    func words(_ key: String, _ fields: [Field]) -> [String] {
+      fields.map { "\(key) \($0.name): \($0.values.joined(separator: "\t"))" }
     }
     var all = words("query", query) + words("cookie", cookies)
     if let names = clientCertificate { all.append("client_certificate \(names.joined(separator: "\t"))") }
-    all += (peers ?? []).map { "peer \($0)" }
+    all += peers.map { "peer \($0)" }
     // Members may keep their configurations in different directories.
     func name(_ path: String) -> Substring { path.split(separator: "/").last ?? "" }
-    all += (sourceFiles ?? []).map { "source file:\(name($0))" } + (peerFiles ?? []).map { "peer file:\(name($0))" }
-    return all + (serverNamePatterns ?? []).map { "sni_regex \($0)" }
+    all += sourceFiles.map { "source file:\(name($0))" } + peerFiles.map { "peer file:\(name($0))" }
+    return all + serverNamePatterns.map { "sni_regex \($0)" }
   }
 
-  private var connectionWords: [String] { sources.map { "source \($0)" } + (serverNames ?? []).map { "sni \($0)" } }
+  private var connectionWords: [String] { sources.map { "source \($0)" } + serverNames.map { "sni \($0)" } }
 }

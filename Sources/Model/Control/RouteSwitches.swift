@@ -171,6 +171,6 @@ extension ListenerConfiguration {
 extension BalancerConfiguration {
   /// The pools of the routes as they are switched, and those of direct listeners.
   package func poolsInUse(_ switches: [RouteSwitch]) -> Set<String> {
-    Set(switches.applied(to: listeners, pools).flatMap(\.pools) + (directPools ?? []))
+    Set(switches.applied(to: listeners, pools).flatMap(\.pools) + directPools)
   }
 }

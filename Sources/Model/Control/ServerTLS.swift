@@ -16,7 +16,7 @@ package struct ServerTLS: Hashable, Sendable {
     var name: String?
     var authorities: String?
     var certificate: String?
-    var followsHost: Bool?
+    var followsHost: Bool = false
     var sharedWay: SharedWay?
     var ciphers: TLSCiphers?
   }
@@ -60,7 +60,7 @@ package struct ServerTLS: Hashable, Sendable {
   }
 
   /// The request's host takes the place of `name`, which remains for checks and for requests without a host name.
-  package var followsHost: Bool? {
+  package var followsHost: Bool {
     get { fields.followsHost }
     set { fields.followsHost = newValue }
   }

@@ -3,7 +3,7 @@
 internal import Primitives
 
 extension ServerStatus {
-  /// Its fields in their order. What a newer version adds comes last.
+  /// Its fields in their order.
   package var row: MessageValue {
     .array([
       .text(name), .unsigned(UInt64(endpoint.address.family.rawValue)), .unsigned(endpoint.address.high),
@@ -16,7 +16,7 @@ extension ServerStatus {
 
   /// Nil if it is none.
   package init?(row: MessageValue) {
-    guard case .array(let fields) = row, fields.count >= 12, case .text(let name) = fields[0],
+    guard case .array(let fields) = row, fields.count == 16, case .text(let name) = fields[0],
       case .unsigned(let family) = fields[1], case .unsigned(let high) = fields[2], case .unsigned(let low) = fields[3],
       case .unsigned(let port) = fields[4], case .text(let stateName) = fields[5],
       case .integer(let weight) = fields[6],
@@ -24,7 +24,8 @@ extension ServerStatus {
       case .unsigned(let failures) = fields[9], case .text(let lastCheck) = fields[10],
       case .double(let requestsPerSecond) = fields[11], let port = UInt16(exactly: port),
       let state = ServerState(rawValue: stateName), let weight = Int(exactly: weight),
-      let connections = Int(exactly: connections)
+      let connections = Int(exactly: connections), case .bool(let fails) = fields[14],
+      case .unsigned(let abandoned) = fields[15]
     else { return nil }
     let address: IPAddress
     switch family {
@@ -38,10 +39,9 @@ extension ServerStatus {
       name: name, endpoint: Endpoint(address: address, port: port), state: state, weight: weight,
       connections: connections, requests: requests, failures: failures, lastCheck: lastCheck,
       requestsPerSecond: requestsPerSecond)
-    if fields.count > 12, case .integer(let passed) = fields[12] { passedAt = Instant(nanoseconds: passed) }
-    if fields.count > 13, case .text(let cause) = fields[13] { exclusion = ServerExclusion(rawValue: cause) }
-    if fields.count > 14, case .bool(let fails) = fields[14] { failsChecks = fails }
-    if fields.count > 15, case .unsigned(let count) = fields[15] { abandoned = count }
+    if case .integer(let passed) = fields[12] { passedAt = Instant(nanoseconds: passed) }
+    if case .text(let cause) = fields[13] { exclusion = ServerExclusion(rawValue: cause) }
+    (self.failsChecks, self.abandoned) = (fails, abandoned)
   }
 }
 

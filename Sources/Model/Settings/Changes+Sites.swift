@@ -11,7 +11,7 @@ extension Configuration {
     // These follow from other keys.
     func plain(_ name: DNSConfiguration.Name) -> DNSConfiguration.Name {
       var name = name
-      (name.fullName, name.pools, name.leader, name.updatesPrimary) = ("", [], nil, nil)
+      (name.fullName, name.pools, name.leader, name.updatesPrimary) = ("", [], nil, false)
       return name
     }
     (before.names, after.names) = (before.names.map(plain), after.names.map(plain))

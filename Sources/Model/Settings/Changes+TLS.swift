@@ -21,7 +21,7 @@ extension Changes {
   private static func keys(of value: Any) -> KeyValuePairs<String, String?>? {
     if let tls = value as? ServerTLS {
       return [
-        "verify": tls.verifies ? "yes" : "no", "name": tls.followsHost == true ? "{host}" : tls.name,
+        "verify": tls.verifies ? "yes" : "no", "name": tls.followsHost ? "{host}" : tls.name,
         "ca": tls.authorities ?? "system",
         "certificate": tls.certificate, "ciphers": tls.ciphers?.v12, "ciphersuites": tls.ciphers?.v13,
       ]

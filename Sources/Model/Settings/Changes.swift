@@ -124,16 +124,8 @@ enum Changes {
       let spoken = ["true": "yes", "false": "no"]
       return ["check.tls \(spoken[left] ?? "same as the server") → \(spoken[right] ?? "same as the server")"]
     }
-    let defaults = [
-      "reuse": "safe", "on_down": "finish", "on_failback": "finish", "protocol": "http1", "http2": "tls",
-      "forwarded_via": "true", "forwarded_underscores": "false", "when_unreachable": "502",
-      "limits.streams": "\(ListenerConfiguration.Limits.usualStreams)",
-    ]
-    if let usual = defaults[path] {
-      return ["\(path) \(left == "none" ? usual : left) → \(right == "none" ? usual : right)"]
-    }
     if path == "timeouts.allows_slow_bodies" {
-      return ["timeouts.client_body now applies to each \(right == "none" ? "KiB" : "pause") of a body"]
+      return ["timeouts.client_body now applies to each \(right == "false" ? "KiB" : "pause") of a body"]
     }
     if path == "pause_tolerance" { return ["profile is \(right == "none" ? "no longer" : "now") vm-fast"] }
     if path == "maximum_draining" { return differences("max_draining", before, after) }

@@ -248,7 +248,7 @@ package struct Configuration: Equatable, Sendable {
       heartbeat: cluster.heartbeat, deadAfter: ownDeadAfter(in: cluster), aloneAfter: cluster.aloneAfter,
       members: cluster.members, vips: vips, services: services.map(LeasedService.init), digest: digest)
     for (index, vip) in vips.enumerated() { elector.vips[index].lease = ownLease(of: vip) }
-    for (index, service) in services.enumerated() { elector.services?[index].lease = ownLease(of: service) }
+    for (index, service) in services.enumerated() { elector.services[index].lease = ownLease(of: service) }
     elector.pauseTolerance = cluster.pauseTolerance
     return elector
   }
@@ -260,10 +260,10 @@ package struct Configuration: Equatable, Sendable {
       node: node.text, threads: balancer.threads ?? max(1, cores), cookieKeys: cookieKeys,
       listeners: listeners, pools: pools, accessLog: log.access)
     settings.dns = dns?.isWitness == true ? nil : dns
-    settings.cache = listeners.hasCache ? balancer.cache : nil
-    settings.addressLists = addressLists.isEmpty ? nil : addressLists
+    settings.cache = balancer.cache
+    settings.addressLists = addressLists
     settings.proxyNames = haproxy.isServed ? haproxy.names.proxies : nil
-    settings.directPools = directListeners.isEmpty ? nil : directPools
+    settings.directPools = directPools
     return settings
   }
 }

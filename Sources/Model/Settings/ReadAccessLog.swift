@@ -42,8 +42,9 @@ extension Reader {
     } else {
       log.format = choice(fields["format"], formats, besides: ["{template: TEXT}"]) ?? .combined
     }
-    log.onlyErrors = choice(fields["only"], ["errors": true])
-    (log.tag, log.facility) = (fields["tag"].flatMap(syslogTag), choice(fields["facility"], Self.facilities))
+    log.onlyErrors = choice(fields["only"], ["errors": true]) ?? false
+    log.tag = fields["tag"].flatMap(syslogTag) ?? log.tag
+    log.facility = choice(fields["facility"], Self.facilities) ?? log.facility
     if let field: Field = fields["capture"] { captures(field, into: &log) }
     guard let to = fields["to"] else {
       if !fields.isEmpty {

@@ -9,10 +9,10 @@ extension Reader {
   /// Of one key. Each file costs one lookup.
   private static let maximumListFiles = 16
 
-  /// `files` are resolved paths; nil if there is none.
-  func addresses(_ field: Field, mayBeEmpty: Bool = false) -> (networks: [AddressPrefix], files: [String]?) {
+  /// `files` are resolved paths.
+  func addresses(_ field: Field, mayBeEmpty: Bool = false) -> (networks: [AddressPrefix], files: [String]) {
     let example = "198.51.100.0/24"
-    guard let items = list(field, orOne: true, item: example) else { return ([], nil) }
+    guard let items = list(field, orOne: true, item: example) else { return ([], []) }
     if items.isEmpty, !mayBeEmpty {
       add(field.position, "\(field.path) is empty, so it would match nothing", "for instance [\(example)]")
     }
@@ -40,7 +40,7 @@ extension Reader {
     if files.count > Self.maximumListFiles {
       add(field.position, "\(field.path) has \(files.count) files", "at most \(Self.maximumListFiles) are supported")
     }
-    return (networks, files.isEmpty ? nil : files)
+    return (networks, files)
   }
 }
 

@@ -36,11 +36,11 @@ extension Reader {
     cache.force = flag(fields["force"]) ?? false
     cache.ignoreCookies = alternatives(fields["ignore_cookies"], item: "_ga*") { ignoredName($0, "cookie", "_ga*") }
     cache.ignoreHeaders = alternatives(fields["ignore_headers"], item: "X-Trace-*", ignoredHeader)
-    cache.ignoreQuery = fields["ignore_query"].map { field in
-      list(field, orOne: true, item: "utm_*")?.isEmpty == false
+    if let field = fields["ignore_query"] {
+      cache.ignoreQuery =
+        list(field, orOne: true, item: "utm_*")?.isEmpty == false
         ? alternatives(field, item: "utm_*", ignoredParameter) : []
     }
-    if cache.ignoreQuery == CacheConfiguration.trackingParameters { cache.ignoreQuery = nil }
     cache.only = alternatives(fields["only"], item: "/blog/*", cachedPath)
     cache.warm = alternatives(fields["warm"], item: "\"https://www.example.org/\"", warmPage)
     if let warm = fields["warm"], cache.warm.count > Self.maximumWarmPages {

@@ -74,7 +74,7 @@ extension Reader {
       if !isExplained { add(field.position, "\(field.path) does not say what to check", "write \(Self.checkShape)") }
       return nil
     }
-    var laterSteps: [HealthCheckConfiguration.Step]?
+    var laterSteps: [HealthCheckConfiguration.Step] = []
     let kind =
       switch name {
       case "http": httpCheck(fields)
@@ -87,7 +87,7 @@ extension Reader {
     guard let kind else { return nil }
     var check = HealthCheckConfiguration(kind: kind)
     check.laterSteps = laterSteps
-    check.headers = fields["headers"].map(checkHeaders)
+    check.headers = fields["headers"].map(checkHeaders) ?? []
     if let tls = fields["tls"], case .mapping = tls.value.content {
       check.usesTLS = true
       if flag(self.fields(tls, Keys(["verify"]), shape: "{verify: no}")?["verify"]) == false { check.verifies = false }
@@ -177,7 +177,7 @@ extension Reader {
     return steps
   }
 
-  private func tcpCheck(_ field: Field?, _ laterSteps: inout [HealthCheckConfiguration.Step]?)
+  private func tcpCheck(_ field: Field?, _ laterSteps: inout [HealthCheckConfiguration.Step])
     -> HealthCheckConfiguration.Kind?
   {
     guard let field else { return .tcp(send: [], expect: []) }

@@ -36,7 +36,7 @@ extension Reader {
     let zones = fields["zone"].flatMap { dnsZones($0) } ?? [zone]
     guard let server, let key else { return nil }
     var update = DNSConfiguration.Update(server: server, zone: zones[0], keyFile: key)
-    if zones.count > 1 { update.furtherZones = Array(zones.dropFirst()) }
+    update.furtherZones = Array(zones.dropFirst())
     return update
   }
 

@@ -31,24 +31,24 @@ extension Configuration {
   mutating func loadErrorPages(mayLackFiles: Bool, read: ReadFile) -> [Problem] {
     var problems: [Problem] = []
     var byteCount = 0
-    typealias Pages = WritableKeyPath<Configuration, [ErrorPage]?>
+    typealias Pages = WritableKeyPath<Configuration, [ErrorPage]>
     var owners: [Pages] = listeners.indices.map { \.listeners[$0].errorPages }
     owners += pools.indices.map { index -> Pages in \.pools[index].errorPages }
     for (path, position) in errorPagePositions.sorted(by: { $0.key < $1.key }) {
       do throws(FileFault) {
         let bytes = try read(path, ErrorPage.maximumByteCount).bytes
         for owner in owners {
-          for (place, page) in (self[keyPath: owner] ?? []).enumerated() where page.path == path {
+          for (place, page) in self[keyPath: owner].enumerated() where page.path == path {
             byteCount += bytes.count
             guard byteCount <= Self.maximumErrorPageByteCount else {
               throw FileFault(
                 cause: "the error pages of all listeners and pools total more than 8 MiB", isAbsent: false)
             }
-            try self[keyPath: owner]?[place].take(bytes)
+            try self[keyPath: owner][place].take(bytes)
           }
         }
       } catch {
-        for owner in owners { self[keyPath: owner]?.removeAll { $0.path == path } }
+        for owner in owners { self[keyPath: owner].removeAll { $0.path == path } }
         let words = "cannot use the error page \(path): \(error.cause)"
         if error.isAbsent && mayLackFiles { warnings.append(words) } else { problems.append(Problem(position, words)) }
       }

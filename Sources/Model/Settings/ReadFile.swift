@@ -100,7 +100,7 @@ extension Reader {
       if configuration.canBeSwitchedTo(pool) { continue }
       configuration.warnings.append(Configuration.unusedWarning(pool))
     }
-    for name in Set(configuration.log.access?.capture?.map(\.listener) ?? []).subtracting(
+    for name in Set(configuration.log.access?.capture.map(\.listener) ?? []).subtracting(
       configuration.listeners.map(\.name)
     ).sorted() {
       configuration.warnings.append("log.access.capture.\(name) has no effect, because there is no such listener")
@@ -109,7 +109,7 @@ extension Reader {
       configuration.warnings += sharedCookies(of: listener, configuration.pools)
       let used = Set(listener.pools)
       for pool in configuration.pools where listener.mode == .http && used.contains(pool.name) {
-        guard case .grpc = pool.check.kind, pool.check.port == nil, pool.protocol == nil else { continue }
+        guard case .grpc = pool.check.kind, pool.check.port == nil, pool.protocol == .http1 else { continue }
         configuration.warnings.append(
           "pool \"\(pool.name)\" is checked by gRPC, but listener \"\(listener.name)\" sends it HTTP/1.1 "
             + "(add `protocol: h2` to the pool)"

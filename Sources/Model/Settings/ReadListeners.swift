@@ -46,9 +46,9 @@ extension Reader {
       var listener = ListenerConfiguration(name: name, mode: mode, bind: bind ?? [], pool: pool ?? "")
       listener.proxyBinds = proxyBinds
       if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages", "http2", "compress"]) }
-      listener.http2 = fields["http2"].flatMap(http2)
+      listener.http2 = fields["http2"].flatMap(http2) ?? listener.http2
       listener.compress = fields["compress"].flatMap(compression)
-      listener.errorPages = fields["error_pages"].map(errorPages)
+      listener.errorPages = fields["error_pages"].map(errorPages) ?? []
       listener.servedByHeader = servedBy(fields["served_by_header"])
       if let forwarded = fields["forwarded"] { readForwarded(forwarded, into: &listener) }
       if let field = fields["routes"] {
@@ -176,7 +176,7 @@ extension Reader {
     switch field.text?.lowercased() {
     case "yes", "true", "on": return .yes
     case "no", "false", "off": return .no
-    case "tls": return nil
+    case "tls": return .tls
     default:
       add(field.position, "\(field.path) cannot be \(field.value.kind)", "choose from tls, yes, no")
       return nil
@@ -206,12 +206,12 @@ extension Reader {
     let keys = Keys(["trust", "style", "port", "via", "underscores", "client", "keep"])
     guard let fields = self.fields(field, keys, shape: shape) else { return }
     let styles: KeyValuePairs<String, ForwardedStyle> = [
-      "x-forwarded": .xForwarded, "x-forwarded-for": .none, "forwarded": .forwarded, "both": .both, "none": .none,
+      "x-forwarded": .xForwarded, "x-forwarded-for": .xForwardedFor, "forwarded": .forwarded, "both": .both,
+      "none": .none,
     ]
     if let style = choice(fields["style"], styles) { listener.forwardedStyle = style }
-    if fields["style"]?.text == "x-forwarded-for" { listener.forwardedForAlone = true }
-    if flag(fields["via"]) == false { listener.forwardedVia = false }
-    if flag(fields["underscores"]) == true { listener.forwardedUnderscores = true }
+    listener.forwardedVia = flag(fields["via"]) ?? listener.forwardedVia
+    listener.forwardedUnderscores = flag(fields["underscores"]) ?? listener.forwardedUnderscores
     if fields["port"]?.word != "auto" { listener.forwardedPort = flag(fields["port"]) }
     listener.forwardedClient = fields["client"].flatMap(clientHeader)
     listener.forwardedKeep = fields["keep"].flatMap(keptHeaders)
@@ -268,7 +268,7 @@ extension Reader {
     if let span = duration(fields["request_head"], range, example: "10s") { timeouts.requestHead = span }
     if let span = duration(fields["idle"], range, example: "60s") { timeouts.idle = span }
     if fields["client_body"]?.text != "auto", let span = duration(fields["client_body"], range, example: "30s") {
-      (timeouts.clientBody, timeouts.allowsSlowBodies) = (span, nil)
+      (timeouts.clientBody, timeouts.allowsSlowBodies) = (span, false)
     }
     if let span = duration(fields["tunnel"], .milliseconds(10) ... .seconds(7 * 24 * 3600), example: "1h") {
       timeouts.tunnel = span
@@ -287,9 +287,7 @@ extension Reader {
     let keys = Keys(["connections", "head_size", "headers", "body_size", "connections_per_source", "streams"])
     guard let fields = self.fields(field, keys, shape: "{connections: 20000, head_size: 16KiB}") else { return limits }
     if mode == .tcp { refuseHTTPOnly(fields, ["head_size", "headers", "body_size", "streams"]) }
-    if let count = integer(fields["streams"], 1...1000), count != ListenerConfiguration.Limits.usualStreams {
-      limits.streams = count
-    }
+    if let count = integer(fields["streams"], 1...1000) { limits.streams = count }
     if let count = integer(fields["connections"], 1...1_000_000) { limits.connections = count }
     if let size = self.size(fields["head_size"], 1024...(64 * 1024), example: "16KiB") {
       limits.headByteCount = Int(size)

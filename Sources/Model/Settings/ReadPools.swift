@@ -30,8 +30,8 @@ extension Reader {
   private func pool(_ name: String, _ field: Field, _ references: inout References) -> PoolConfiguration? {
     guard let fields = self.fields(field, Self.poolKeys, shape: "{servers: {s1: 192.0.2.21:8080}}") else { return nil }
     let balance = fields["balance"].flatMap { self.balance($0) } ?? .roundRobin
-    var isSetByServer: Bool?
-    var isPrivate: Bool?
+    var isSetByServer = false
+    var isPrivate = false
     let affinity = fields["affinity"].map { self.affinity($0, &isSetByServer, &isPrivate) } ?? Affinity.none
     let remedy = "NAME: ADDRESS:PORT, or {members: yes, port: 8080}"
     var discovery: PoolConfiguration.Discovery?
@@ -58,15 +58,19 @@ extension Reader {
     pool.cookiePrivate = isPrivate
     pool.affinityGroup = self.name(fields["affinity_group"], "group")
     pool.expectUp = integer(fields["expect_up"], 1...Self.maximumServersPerPool)
-    pool.resolvers = fields["resolvers"].flatMap(resolvers)
-    pool.errorPages = fields["error_pages"].map(errorPages)
-    pool.interceptErrors = fields["intercept_errors"].map { field in
-      alternatives(field, item: "404, 5xx") { errorStatuses($0.text ?? "", at: $0.position, in: field) }
+    pool.resolvers = fields["resolvers"].flatMap(resolvers) ?? []
+    pool.errorPages = fields["error_pages"].map(errorPages) ?? []
+    if let field = fields["intercept_errors"] {
+      pool.interceptErrors = alternatives(field, item: "404, 5xx") {
+        errorStatuses($0.text ?? "", at: $0.position, in: field)
+      }
     }
-    if choice(fields["when_unreachable"], ["error 502": 502, "error 503": 503]) == 503 { pool.whenUnreachable = 503 }
-    if choice(fields["reuse"], ["safe": false, "never": true]) == true { pool.reuse = .never }
-    if choice(fields["on_down"], ["finish": false, "reset": true]) ?? (ofService != nil) { pool.onDown = .reset }
-    if choice(fields["on_failback"], ["finish": false, "reset": true]) == true { pool.onFailback = .reset }
+    pool.whenUnreachable =
+      choice(fields["when_unreachable"], ["error 502": 502, "error 503": 503]) ?? pool.whenUnreachable
+    pool.reuse = choice(fields["reuse"], ["safe": PoolConfiguration.Reuse.safe, "never": .never]) ?? pool.reuse
+    let endings: KeyValuePairs<String, PoolConfiguration.Ending> = ["finish": .finish, "reset": .reset]
+    pool.onDown = choice(fields["on_down"], endings) ?? (ofService == nil ? pool.onDown : .reset)
+    pool.onFailback = choice(fields["on_failback"], endings) ?? pool.onFailback
     let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]
     if choice(fields["protocol"], ["http1": false, "h2": true], meant: protocols) == true { pool.protocol = .h2 }
     pool.portOffset = fields["port"].flatMap(portOffset)
@@ -242,7 +246,7 @@ extension Reader {
     }
   }
 
-  private func affinity(_ field: Field, _ isSetByServer: inout Bool?, _ isPrivate: inout Bool?) -> Affinity {
+  private func affinity(_ field: Field, _ isSetByServer: inout Bool, _ isPrivate: inout Bool) -> Affinity {
     guard case .mapping = field.value.content else {
       let cookie = Affinity.cookie(name: "AFLOAT", maxAge: nil, secure: false, sameSite: nil)
       return choice(field, ["none": Affinity.none, "source": .source, "cookie": cookie]) ?? .none

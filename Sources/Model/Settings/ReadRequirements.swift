@@ -89,7 +89,7 @@ extension Reader {
     case "interface": return interface(value).map { .interface($0) }
     case "script":
       var check: ScriptCheck? = absolutePath(value, example: Self.example(kind)).map { ScriptCheck(path: $0) }
-      check?.arguments = fields["args"].flatMap(scriptArguments)
+      check?.arguments = fields["args"].map(scriptArguments) ?? []
       return timed(check, fields).map { .script($0) }
     case "unit":
       let name: String? = value.text.flatMap(SystemdUnit.fullName)
@@ -126,8 +126,8 @@ extension Reader {
     return .pool(name, atLeast: atLeast)
   }
 
-  private func scriptArguments(_ field: Field) -> [String]? {
-    guard let items: [Field] = list(field, item: "--quiet"), !items.isEmpty else { return nil }
+  private func scriptArguments(_ field: Field) -> [String] {
+    guard let items: [Field] = list(field, item: "--quiet") else { return [] }
     let words: [String] = items.compactMap(\.text).filter {
       $0.utf8.count <= Self.maximumArgumentByteCount && !$0.utf8.contains(0)
     }

@@ -90,7 +90,7 @@ extension Reader {
     if let span = duration(fields["within"], range, example: "10s") { passive.within = span }
     if let span = duration(fields["eject"], range, example: "30s") { passive.eject = span }
     if let share = percent(fields["at_most"]) { passive.atMostPercent = share }
-    if flag(fields["require_proof"]) == false { passive.requireProof = false }
+    passive.requireProof = flag(fields["require_proof"]) ?? passive.requireProof
     return passive
   }
 }

@@ -19,7 +19,7 @@ extension Reader {
     let patterns = route.match.pathPatterns
     route.rewrite = fields["prefix"].flatMap { prefixRewrite($0, of: route.match) }
     route.pathRewrite = fields["path"].flatMap { url($0, isPath: true, patterns) }
-    route.locationRewrites = fields["location"].map { locationRewrites($0, patterns) }
+    route.locationRewrites = fields["location"].map { locationRewrites($0, patterns) } ?? []
   }
 
   private func locationRewrites(_ field: Field, _ patterns: [String]) -> [RouteConfiguration.PrefixRewrite] {

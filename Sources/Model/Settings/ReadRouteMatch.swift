@@ -38,17 +38,17 @@ extension Reader {
     match.pathPatterns = alternatives(fields["path_regex"], item: "\"\\\\.png$\"") { matchedPattern($0) }
     match.methods = alternatives(fields["method"], item: "GET") { matchedMethod($0) }
     if let source = fields["source"] { (match.sources, match.sourceFiles) = addresses(source) }
-    if let peer = fields["peer"].map({ addresses($0) }) { (match.peers, match.peerFiles) = (peer.networks, peer.files) }
+    if let peer = fields["peer"] { (match.peers, match.peerFiles) = addresses(peer) }
     for case let sni? in [fields["sni"], fields["sni_regex"]] where !isTCP {
       add(sni.keyPosition, "\"\(sni.name)\" is valid only in a tcp listener", "in an http listener, use `host` instead")
     }
-    match.serverNames = fields["sni"].map { alternatives($0, item: "www.example.org", matchedServerName) }
-    match.serverNamePatterns = fields["sni_regex"].map { alternatives($0, item: "\"^db[0-9]\"", matchedPattern) }
-    match.query = fields["query"].map(matchedValues)
-    match.cookies = fields["cookie"].map(matchedValues)
+    match.serverNames = alternatives(fields["sni"], item: "www.example.org", matchedServerName)
+    match.serverNamePatterns = alternatives(fields["sni_regex"], item: "\"^db[0-9]\"", matchedPattern)
+    match.query = fields["query"].map(matchedValues) ?? []
+    match.cookies = fields["cookie"].map(matchedValues) ?? []
     match.clientCertificate = fields["client_certificate"].map(matchedCertificates)
     if let header = fields["header"] { match.fields = matchedFields(header) }
-    match.fieldPatterns = fields["header_regex"].map { matchedFields($0, arePatterns: true) }
+    match.fieldPatterns = fields["header_regex"].map { matchedFields($0, arePatterns: true) } ?? []
     return match
   }
 

@@ -55,7 +55,7 @@ extension Reader {
       route.auth = fields["auth"].flatMap { auth($0, usePool) }
       route.cache = fields["cache"].flatMap { cache($0, of: route) }
       route.compress = fields["compress"].flatMap(compression)
-      if flag(fields["log"]) == false { route.log = false }
+      route.log = flag(fields["log"]) ?? true
       if flag(fields["exempt"]) == true { references.exemptRoutes.insert(name) }
       // What is wrong in a match says nothing of what it was meant to take.
       if takesAll { catchAll = item.position }
@@ -194,7 +194,8 @@ extension Reader {
     let keys = Keys(["request", "response", "on_response", "always"])
     guard let fields = self.fields(field, keys, shape: "{response: {set: {X-Frame-Options: DENY}}}") else { return }
     if let request = fields["request"] {
-      route.requestFields = edits(request, of: route, isRequest: true, mayForward: listener.forwardedStyle == .none)
+      let mayForward: Bool = listener.forwardedStyle == .none || listener.forwardedStyle == .xForwardedFor
+      route.requestFields = edits(request, of: route, isRequest: true, mayForward: mayForward)
       switch route.action {
       case .pool: break
       case .redirect, .respond, .files:
@@ -202,10 +203,10 @@ extension Reader {
       }
     }
     route.responseFields = fields["response"].map { edits($0, of: route, isRequest: false) } ?? FieldEdits()
-    route.onResponse = fields["on_response"].map { responseRules($0, of: route) }
-    if flag(fields["always"]) == true { route.editsRefusals = true }
+    route.onResponse = fields["on_response"].map { responseRules($0, of: route) } ?? []
+    route.editsRefusals = flag(fields["always"]) ?? false
     let all =
-      [(fields["response"], route.responseFields)] + (route.onResponse ?? []).map { (fields["on_response"], $0.edits) }
+      [(fields["response"], route.responseFields)] + route.onResponse.map { (fields["on_response"], $0.edits) }
     for case (let response?, let own) in all {
       let names = (own.set + own.add).map(\.name) + own.remove
       for name in names {

@@ -335,7 +335,7 @@ extension Reader {
         var detour = PoolConfiguration(
           name: via, balance: .roundRobin, affinity: .none, servers: [server], check: .init(kind: .none))
         (detour.timeouts, detour.keepalive, detour.reuse) = (pool.timeouts, pool.keepalive, pool.reuse)
-        let takesHTTP2 = listener.http2 == .yes || listener.tls != nil && listener.http2 == nil
+        let takesHTTP2 = listener.http2 == .yes || listener.tls != nil && listener.http2 == .tls
         if takesHTTP2 { detour.protocol = pool.protocol }
         let keepsPort = listener.tls.map { $0.redirects && listener.mode == .http || ports.count == open.count } ?? true
         if keepsPort, Set(ports).count > 1 { detour.portOffset = 0 }

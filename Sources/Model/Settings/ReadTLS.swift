@@ -48,7 +48,7 @@ extension Reader {
 
   func remarkOnDoubleTLS(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) {
     for listener in listeners where listener.mode == .tcp && listener.tls == nil {
-      let routes = listener.routes.filter { $0.match.serverNames != nil || $0.match.serverNamePatterns != nil }
+      let routes = listener.routes.filter(\.match.testsServerName)
       for pool in pools where routes.contains(where: { $0.shares.pools.contains(pool.name) }) {
         let common = pool.discovery?.tls ?? pool.labelled?.tls
         guard common != nil || pool.servers.contains(where: { $0.tls != nil }) else { continue }
@@ -246,7 +246,7 @@ extension Reader {
       if !HostName.isValid(name), IPAddress(name) == nil {
         wrongType(field, "a host name", example: name.contains("{") ? shape : "app.example")
       }
-      (tls.name, tls.followsHost) = (Self.certifiedName(name), nil)
+      (tls.name, tls.followsHost) = (Self.certifiedName(name), false)
     }
   }
 

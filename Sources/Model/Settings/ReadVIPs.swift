@@ -28,7 +28,7 @@ extension Reader {
       let failback = self.failback(fields["failback"])
       let requires = self.requires(fields["requires"], references)
       let announce = duration(fields["announce"], .seconds(1) ... .seconds(3600), example: "60s") ?? .seconds(60)
-      let hook: (path: String, options: HookOptions?)? = fields["on_change"].flatMap(self.hook)
+      let hook: (path: String, options: HookOptions)? = fields["on_change"].flatMap(self.hook)
       let leader = references.followed[name]
       let lease = leader.map { followersLease($0, fields) } ?? self.lease(fields, cluster)
       let reach = fields["reach"].flatMap { self.reach($0) }
@@ -39,7 +39,7 @@ extension Reader {
         name: name, addresses: addresses, interface: interface ?? cluster.interfaces[0], prefer: prefer,
         failback: failback,
         requires: requires, announce: announce, onChange: hook?.path, lease: lease)
-      vip.hook = hook?.options
+      vip.hook = hook?.options ?? vip.hook
       let items: [Field] = fields["addresses"].flatMap { list($0, item: "192.0.2.100/24") } ?? []
       let labels: [String] = items.map { $0["label"]?.text ?? "" }
       if labels.contains(where: { !$0.isEmpty }) { vip.labels = labels }
@@ -88,9 +88,11 @@ extension Reader {
     return prefixes.count == items.count ? prefixes : nil
   }
 
-  private func hook(_ field: Field) -> (path: String, options: HookOptions?)? {
+  private func hook(_ field: Field) -> (path: String, options: HookOptions)? {
     let example: String = "/usr/local/bin/vip-changed"
-    guard case .mapping = field.value.content else { return absolutePath(field, example: example).map { ($0, nil) } }
+    guard case .mapping = field.value.content else {
+      return absolutePath(field, example: example).map { ($0, HookOptions()) }
+    }
     guard
       let fields: Fields = self.fields(
         field, Keys(["run", "events", "timeout", "sandbox"]), shape: "{run: \(example)}")

@@ -35,7 +35,7 @@ struct BondTests {
     let (grown, written): (TimeSpan, TimeSpan) = (.milliseconds(expected), .milliseconds(150))
     let ofVIPs: [TimeSpan?] = [nil, grown, written, grown, written]
     #expect(made.vips.map(\.lease) == ofVIPs)
-    #expect(made.services?.map(\.lease) == [grown, written])
+    #expect(made.services.map(\.lease) == [grown, written])
   }
 
   private func elector(cluster key: String, silence: Int64) throws -> ElectorConfiguration {

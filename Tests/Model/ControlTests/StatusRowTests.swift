@@ -26,12 +26,6 @@ struct StatusRowTests {
     }
   }
 
-  @Test("takes rows of a newer version, which end with more")
-  func longer() throws {
-    guard case .array(let fields) = Self.servers[0].row else { throw MessageFault.truncated }
-    #expect(ServerStatus(row: .array(fields + [.text("new")])) == Self.servers[0])
-  }
-
   @Test("refuses what is no row of a server", arguments: 0..<12)
   func refused(field: Int) throws {
     guard case .array(var fields) = Self.servers[0].row else { throw MessageFault.truncated }

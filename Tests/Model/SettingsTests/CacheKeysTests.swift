@@ -36,8 +36,9 @@ import Testing
   }
 
   @Test(
-    arguments: [("{}", nil), ("{ignore_query: []}", []), ("{ignore_query: mc_*}", ["mc_*"])] as [(String, [String]?)])
-  func `replace the tracking parameters`(_ cache: String, _ names: [String]?) throws {
+    arguments: [("{}", ["utm_*", "fbclid", "gclid"]), ("{ignore_query: []}", []), ("{ignore_query: mc_*}", ["mc_*"])]
+      as [(String, [String])])
+  func `replace the tracking parameters`(_ cache: String, _ names: [String]) throws {
     #expect(try parse(file("pool: app, cache: \(cache)")).listeners[0].routes[0].cache?.ignoreQuery == names)
   }
 

@@ -72,14 +72,14 @@ import Testing
 
   @Test("backups keep their connections unless on_failback says otherwise") func failback() throws {
     #expect(try pool("on_failback: reset").onFailback == .reset)
-    #expect(try pool("on_failback: finish") == parse(web).pools[0] && parse(web).pools[0].onFailback == nil)
+    #expect(try pool("on_failback: finish") == parse(web).pools[0] && parse(web).pools[0].onFailback == .finish)
     #expect(throws: (any Error).self) { try pool("on_failback: yes") }
   }
 
   @Test(
     "only the default of client_body allows slow bodies",
-    arguments: [("idle: 5s", true), ("client_body: auto", true), ("client_body: 30s", nil)] as [(String, Bool?)])
-  func slowBodies(_ keys: String, _ allows: Bool?) throws {
+    arguments: [("idle: 5s", true), ("client_body: auto", true), ("client_body: 30s", false)])
+  func slowBodies(_ keys: String, _ allows: Bool) throws {
     let text: String = web.replacing("pool: app", with: "pool: app, timeouts: {\(keys)}")
     #expect(try parse(text).listeners[0].timeouts.allowsSlowBodies == allows)
   }

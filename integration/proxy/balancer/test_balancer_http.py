@@ -8,7 +8,7 @@ import time
 import pytest
 
 from support.proxy.balancer_backends import Backend, Client, Reader, http_backend
-from support.proxy.balancer_harness import Balancer, http_check, listener, no_check, pool, route, server
+from support.proxy.balancer_harness import Balancer, header, http_check, listener, no_check, pool, route, server
 
 
 @pytest.fixture
@@ -238,8 +238,8 @@ def test_heads_that_grow_stay_before_their_bodies(added, size, framing):
     else:
         extension = b";e" if "extensions" in framing else b""
         data += b"Transfer-Encoding: chunked\r\n\r\n" + chunks(body, [5000, 1, 100_000], extension)
-    more = [{"name": f"X-{place}", "value": "v" * (part - 8)} for place, part in enumerate([4000] * (added // 4000))]
-    more.append({"name": "X-Rest", "value": "v" * (added % 4000)})
+    more = [header(f"X-{place}", "v" * (part - 8)) for place, part in enumerate([4000] * (added // 4000))]
+    more.append(header("X-Rest", "v" * (added % 4000)))
     backend = Backend(answering(data, close))
     routes = [route("r", "app", response={"add": more})]
     with Balancer(

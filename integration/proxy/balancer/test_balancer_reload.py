@@ -7,7 +7,7 @@ import time
 import pytest
 
 from support.proxy.balancer_backends import Backend, Client, Reader, cookie_of, http_backend
-from support.proxy.balancer_harness import Balancer, cookie_affinity, http_check, listener, no_check, pool, route, server
+from support.proxy.balancer_harness import Balancer, cookie_affinity, header, http_check, listener, no_check, pool, route, server
 
 
 class Farm:
@@ -259,7 +259,7 @@ def test_a_route_that_moves_in_the_list_keeps_its_request(is_named):
         def with_routes(*names):
             routes = [
                 route(name if is_named else f"web/{place}", "app", f"/{name}",
-                      response={"add": [{"name": "X-Route", "value": name}]}) for place, name in enumerate(names)
+                      response={"add": [header("X-Route", name)]}) for place, name in enumerate(names)
             ]
             return [listener("web", [f"127.0.0.1:{farm.port}"], "app", routes=routes)]
 

@@ -10,6 +10,7 @@ import threading
 import time
 from dataclasses import dataclass, field
 
+from support.proxy import balancer_harness
 from support.proxy.balancer_backends import Backend, Fields, Reader
 from support.proxy.balancer_harness import Balancer, listener, pool, server
 
@@ -202,8 +203,4 @@ def start_afloat(recorder, **options):
 
 
 def route(name, action, prefix, **more):
-    """A route of a listener as the agent tells it to the balancer."""
-    edits = {"set": [], "add": [], "remove": []}
-    match = dict.fromkeys(("hosts", "paths", "pathPrefixes", "pathPatterns", "methods", "fields", "sources"), [])
-    return {"name": name, "match": dict(match, pathPrefixes=[prefix]), "exception": match, "action": action,
-            "requestFields": edits, "responseFields": edits, **more}
+    return balancer_harness.route(name, action, prefix, **more)

@@ -13,7 +13,7 @@ import time
 import pytest
 
 from support.proxy.balancer_backends import Backend, Client, Reader, http_backend
-from support.proxy.balancer_harness import Balancer, access_log, cookie_affinity, listener, pool, route, server
+from support.proxy.balancer_harness import Balancer, access_log, cookie_affinity, header, listener, pool, route, server
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
@@ -237,7 +237,7 @@ def test_a_route_has_the_last_word_on_the_id(tmp_path, edits, expected):
         heads.append(Reader(connection).until(b"\r\n\r\n"))
         connection.sendall(OK)
 
-    request = {"set": [{"name": "X-Request-ID", "value": one} for one in edits.get("set", [])],
+    request = {"set": [header("X-Request-ID", one) for one in edits.get("set", [])],
                "remove": ["X-Request-Id"] if "remove" in edits else []}
     backend = Backend(handler)
     balancer = Balancer(
@@ -760,18 +760,9 @@ def test_what_a_pool_has_counted_stays_when_a_server_goes():
 def test_routes_are_counted():
     backend = http_backend("s")
 
-    def route(name, prefix, action, **more):
-        match = {"methods": [], "sources": [], "hosts": [], "paths": [], "pathPrefixes": [prefix], "pathPatterns": [],
-                 "fields": []}
-        nothing = dict(match, pathPrefixes=[])
-        edits = {"set": [], "add": [], "remove": []}
-        return dict({"name": name, "match": match, "exception": nothing, "action": action, "requestFields": edits,
-                     "responseFields": edits}, **more)
-
     routes = [
-        route("web/limited", "/limited", {"pool": {"_0": "app"}},
-              rateLimit={"requests": 2, "every": {"nanoseconds": 10**11}, "burst": 2}),
-        route("web/moved", "/moved", {"redirect": {"to": "http://example.com/", "status": 301}}),
+        route("web/limited", "app", "/limited", rateLimit={"requests": 2, "every": {"nanoseconds": 10**11}, "burst": 2}),
+        route("web/moved", {"redirect": {"to": "http://example.com/", "status": 301}}, "/moved"),
     ]
     with Balancer([listener("web", ["127.0.0.1:0"], "app", routes=routes)], [pool("app", [server("s0", backend.at)])],
                   ) as balancer:  # fmt: skip

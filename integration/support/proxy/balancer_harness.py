@@ -6,6 +6,7 @@ value; an enum's case is a map of one entry whose value maps "_0" (or the labels
 
 import array
 import ctypes
+import fcntl
 import json
 import os
 import socket
@@ -17,9 +18,10 @@ import time
 
 from lab import Violation
 from lab.crashes import SIGNALS
-from support import ROOT
+from support import ROOT, child_arguments
 
 TCP_DEFER_ACCEPT = 9
+PROGRESS_PAGE_SIZE = 256 * 64
 
 
 class Unsigned(int):
@@ -102,7 +104,7 @@ def endpoint(text):
 
 
 def server(name, at, weight=100, member=None, maximum=None, backup=False, host=None):
-    value = {"name": name, "endpoint": endpoint(at), "weight": weight, "isBackup": backup}
+    value = {"name": name, "endpoint": endpoint(at), "weight": weight, "isBackup": backup, "startsInMaintenance": False}
     if host:
         value["host"] = host
     if member:
@@ -138,13 +140,13 @@ def no_check():
 def _check(kind, every=0.1, timeout=0.5, rise=2, fall=3, fast=0.05, down=0.1):
     return {
         "kind": kind, "every": span(every), "timeout": span(timeout), "rise": rise, "fall": fall,
-        "fast": span(fast), "down": span(down),
+        "fast": span(fast), "down": span(down), "laterSteps": [], "verifies": True, "headers": [],
     }  # fmt: skip
 
 
 def access_log(log, log_format):
     target = {"syslog": {}} if log == "syslog" else {"file": {"_0": str(log)}}
-    return {"target": target, "format": log_format}
+    return {"target": target, "format": log_format, "onlyErrors": False, "tag": "afloat-balancer", "facility": 16, "capture": []}
 
 
 NO_AFFINITY = {"none": {}}
@@ -183,15 +185,17 @@ def pool(
         "name": name, "balance": balance_of(balance), "affinity": affinity, "servers": servers, "check": check or no_check(),
         "timeouts": {"connect": span(connect), "response": span(response), "idle": span(idle)},
         "retry": {
-            "attempts": attempts, "budgetPercent": budget, "on": on, "methods": methods, "status": status
+            "attempts": attempts, "budgetPercent": budget, "on": on, "methods": methods, "status": status, "sameServer": 0,
         },
         "stickyGrace": span(sticky_grace), "slowStart": span(slow_start),
         "queue": {"size": queue[0], "timeout": span(queue[1])},
         "whenAllDown": {"pool": {"_0": stand_in}} if stand_in else {"error": {}},
+        "cookieSetByServer": False, "cookiePrivate": False, "whenUnreachable": 502, "errorPages": [], "interceptErrors": [],
+        "resolvers": [], "reuse": "safe", "protocol": "http1", "onDown": "finish", "onFailback": "finish", "keepalive": span(60),
     }  # fmt: skip
     if passive:
         keys = ("failures", "within", "eject", "atMostPercent")
-        value["passive"] = dict(zip(keys, (passive[0], span(passive[1]), span(passive[2]), passive[3])))
+        value["passive"] = dict(zip(keys, (passive[0], span(passive[1]), span(passive[2]), passive[3])), requireProof=True)
     return value
 
 
@@ -200,7 +204,7 @@ def listener(
     connections=20_000, head_size=16 * 1024, headers=100, body_size=None, per_source=None, routes=(),
     proxy_binds=(), slow_bodies=False,
 ):  # fmt: skip
-    limits = {"connections": connections, "headByteCount": head_size, "headerCount": headers}
+    limits = {"connections": connections, "headByteCount": head_size, "headerCount": headers, "streams": 100}
     if body_size is not None:
         limits["bodyByteCount"] = body_size
     if per_source:
@@ -211,26 +215,37 @@ def listener(
         "forwardedTrust": [
             {"address": item.split("/")[0], "length": int(item.split("/")[1])} for item in trust
         ],
-        "forwardedStyle": style,
+        "forwardedStyle": style, "forwardedTrustFiles": [], "forwardedVia": True, "forwardedUnderscores": False,
+        "errorPages": [], "keepalive": span(60), "http2": "tls",
         "timeouts": {
-            "requestHead": span(head), "idle": span(idle), "clientBody": span(body), "tunnel": span(tunnel)
+            "requestHead": span(head), "idle": span(idle), "clientBody": span(body), "tunnel": span(tunnel),
+            "allowsSlowBodies": slow_bodies,
         },
     }  # fmt: skip
-    if slow_bodies:
-        value["timeouts"]["allowsSlowBodies"] = True
     if served_by:
         value["servedByHeader"] = served_by
     return value
 
 
-def route(name, action, path=None, request=None, response=None):
+MATCH_LISTS = (
+    "hosts", "paths", "pathPrefixes", "pathPatterns", "methods", "fields", "fieldPatterns", "sources", "sourceFiles", "peers",
+    "peerFiles", "serverNames", "serverNamePatterns", "query", "cookies",
+)  # fmt: skip
+
+
+def header(name, value):
+    return {"name": name, "value": value, "isTemplate": False}
+
+
+def route(name, action, path=None, request=None, response=None, **more):
     """`action`: a pool's name, or a case of RouteConfiguration.Action. `path`: a prefix; without it all requests match."""
-    nothing = dict.fromkeys(("hosts", "paths", "pathPrefixes", "pathPatterns", "methods", "fields", "sources"), [])
+    nothing = dict.fromkeys(MATCH_LISTS, [])
     fields = {"set": [], "add": [], "remove": []}
     return {
         "name": name, "match": dict(nothing, pathPrefixes=[path]) if path else nothing, "exception": nothing,
         "action": {"pool": {"_0": action}} if isinstance(action, str) else action,
         "requestFields": dict(fields, **(request or {})), "responseFields": dict(fields, **(response or {})),
+        "onResponse": [], "editsRefusals": False, "locationRewrites": [], "log": True, **more,
     }  # fmt: skip
 
 
@@ -273,18 +288,22 @@ class Balancer:
                 self.ports[item["name"]] = bind["port"]
         self.port = next(iter(self.ports.values()))
         self._errors = tempfile.TemporaryFile("w+")
-        command = [*prefix, find_program(), "--user", user]
+        command = [*prefix, find_program(), *child_arguments(user)]
+
+        page = os.memfd_create("progress")
+        os.ftruncate(page, PROGRESS_PAGE_SIZE)
 
         def place():
-            os.dup2(theirs.fileno(), 3)
+            copies = [fcntl.fcntl(raw, fcntl.F_DUPFD_CLOEXEC, 5) for raw in (theirs.fileno(), page)]
+            for target, raw in enumerate(copies, 3):
+                os.dup2(raw, target)
 
-        self.process = subprocess.Popen(
-            command, pass_fds=[theirs.fileno(), 3] if theirs.fileno() != 3 else [3], preexec_fn=place,
-            stderr=self._errors,
-        )  # fmt: skip
+        self.process = subprocess.Popen(command, pass_fds=[3, 4], preexec_fn=place, stderr=self._errors)
+        os.close(page)
         theirs.close()
         self._configuration = {
             "node": node, "threads": threads, "cookieKeys": [bytes(range(16))], "listeners": listeners, "pools": pools,
+            "directPools": [], "addressLists": [], "cache": {"memory": 128 << 20, "largest": 2 << 20},
         }  # fmt: skip
         self.revision, self._token = 0, 0
         if log is not None:

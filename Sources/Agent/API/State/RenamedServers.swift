@@ -30,7 +30,7 @@ package struct RenamedServers {
                 .overrideLost,
                 "server \(name) is out of service, but would get clients again as \(pool.name)/\(new.name)",
                 remedy: "rename it after its maintenance"))
-          } else if old.startsInMaintenance == true, new.startsInMaintenance == true {
+          } else if old.startsInMaintenance, new.startsInMaintenance {
             risks.append(
               Risk(
                 .overrideLost,

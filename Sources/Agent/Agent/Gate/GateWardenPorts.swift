@@ -17,7 +17,7 @@ struct GuardedParts {
 
   init(_ configuration: ElectorConfiguration) {
     (vips, heartbeatInterfaces) = (configuration.vips, configuration.interfaces)
-    (services, isVoter) = (configuration.services ?? [], configuration.isVoter)
+    (services, isVoter) = (configuration.services, configuration.isVoter)
     members = Set(configuration.members.flatMap(\.addresses))
   }
 

@@ -223,8 +223,8 @@ actor NetworkMonitor: AgentPart, ClusterReading {
 
   private func listenersGap(at binds: [Endpoint]) -> String? {
     let listeners = (plan.balancer?.listeners ?? []).filter { $0.bind.contains(where: binds.contains) }
-    let unread = listeners.flatMap(\.routes).compactMap(\.auth?.passwords).first { $0.isRead != true }
-    let list = plan.balancer?.addressLists?.first { list in
+    let unread = listeners.flatMap(\.routes).compactMap(\.auth?.passwords).first { !$0.isRead }
+    let list = plan.balancer?.addressLists.first { list in
       !list.isUsable && listeners.contains { $0.addressFiles.contains(list.path) }
     }
     return expectedPorts.gap ?? unread.map { "it has not loaded the password file \($0.path)" }

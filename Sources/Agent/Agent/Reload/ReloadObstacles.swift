@@ -41,7 +41,7 @@ enum ReloadObstacles {
     guard let before = plan.balancer else { return found }
     // It goes on without listeners, so that what is connected can finish.
     var after = next.balancer ?? before
-    if next.balancer == nil { (after.listeners, after.dns, after.directPools) = ([], nil, nil) }
+    if next.balancer == nil { (after.listeners, after.dns, after.directPools) = ([], nil, []) }
     if threadsChange { found.append("balancer.threads changes") }
     after.threads = before.threads
     let sockets = after.threads * after.listeners.reduce(0) { $0 + $1.bind.count }

@@ -273,7 +273,7 @@ final class RequirementLoop {
     do throws(SystemError) {
       let token = Token.first + number * 3
       scripts[check]?.run = try ProgramRun(
-        check.path, arguments: check.arguments ?? [], environment: watch.environment, deadline: now + check.timeout,
+        check.path, arguments: check.arguments, environment: watch.environment, deadline: now + check.timeout,
         poller: poller,
         tokens: (token, token + 1))
     } catch {

@@ -52,7 +52,7 @@ struct VIPHooks {
   mutating func configure(_ plan: SupervisorPlan) {
     let isVoter: Bool = plan.elector?.members.first { $0.name == plan.node }?.role == .voter
     let vips: [VIPConfiguration] = isVoter ? plan.elector?.vips ?? [] : []
-    let wanted: [VIPConfiguration] = vips.filter { $0.onChange != nil && $0.hook?.hasStates == true }
+    let wanted: [VIPConfiguration] = vips.filter { $0.onChange != nil && $0.hook.hasStates }
     stateful = Dictionary(wanted.map { ($0.name, $0) }) { first, _ in first }
     states.configure(Array(stateful.keys), held: Set(held.keys))
     board.update { $0.hookFailures = [:] }
@@ -86,7 +86,7 @@ struct VIPHooks {
       let vip: VIPConfiguration? = vips.first { $0.name == name && $0.onChange != nil }
       if vip == nil { store.note(name, isGained: false) }
       // A hook with states learns the node's state anyway.
-      if vip?.hook?.hasStates == true { continue }
+      if vip?.hook.hasStates == true { continue }
       run(vip, .lost, "the previous agent ended while this node held the VIP")
     }
   }
@@ -100,7 +100,7 @@ struct VIPHooks {
     _ vip: VIPConfiguration?, _ kind: HookEvent.Kind, _ cause: String, after delay: TimeSpan? = nil
   ) {
     guard let vip else { return }
-    if vip.hook?.hasStates != true { return post(vip, kind, cause, after: delay) }
+    if !vip.hook.hasStates { return post(vip, kind, cause, after: delay) }
     if stateful[vip.name] != nil {
       return tellState(of: vip, cause, after: delay ?? (kind == .lost ? Self.faultDelay : nil))
     }
@@ -130,7 +130,7 @@ struct VIPHooks {
         vip: vip.name, kind: kind, cause: cause, path: path,
         addresses: vip.addresses.map(\.description).joined(separator: " "), interface: vip.interface)
       event.notBefore = delay.map { Clock.monotonic + $0 }
-      event.options = vip.hook ?? HookOptions()
+      event.options = vip.hook
       runner?.post(event)
     } catch { logger.error("cannot run the hook of VIP \(vip.name): \(error)") }
   }

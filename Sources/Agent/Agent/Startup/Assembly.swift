@@ -68,6 +68,7 @@ struct Assembly {
     _ certificates: APICertificates, _ logger: Logger
   ) async throws -> (FeatureContext, Supervisor, [any AgentPart]) {
     let manager = ServiceManager.fromEnvironment()
+    let programs = try HelperPrograms()
     var plan = try SupervisorPlan(file.loaded, node: file.node, directories: directories)
     var configuration = plan.noted(in: file.loaded.configuration)
     configuration.pools = configuration.pools.owned(by: plan.elector?.members ?? [])
@@ -86,7 +87,7 @@ struct Assembly {
       for warning in configuration.warnings + configuration.bindWarnings(NetlinkConnection.ownAddresses()) {
         logger.warning("\(warning)")
       }
-      supervisor = try await makeSupervisor(plan, start.inherited, events, manager, logger)
+      supervisor = try await makeSupervisor(plan, programs, start.inherited, events, manager, logger)
     }
     let context = FeatureContext(
       plan: plan, stateDirectory: directories.state, runDirectory: directories.run,
@@ -103,7 +104,8 @@ struct Assembly {
 
   /// Nobody but the supervisor holds the sockets, so that a stop closes them.
   private static func makeSupervisor(
-    _ plan: SupervisorPlan, _ inherited: InheritedSockets, _ events: EventLog, _ manager: ServiceManager,
+    _ plan: SupervisorPlan, _ programs: HelperPrograms, _ inherited: InheritedSockets, _ events: EventLog,
+    _ manager: ServiceManager,
     _ logger: Logger
   ) async throws -> Supervisor {
     // The sockets come first: an agent that finds another one at work must not touch the other's gate.
@@ -117,7 +119,8 @@ struct Assembly {
       return gate
     }
     for warning in gate?.view.warnings ?? [] { logger.warning("\(warning)") }
-    return try Supervisor(plan: plan, sockets: sockets, events: events, manager: manager, logger: logger, gate: gate)
+    return try Supervisor(
+      plan: plan, programs: programs, sockets: sockets, events: events, manager: manager, logger: logger, gate: gate)
   }
 
   // MARK: Running

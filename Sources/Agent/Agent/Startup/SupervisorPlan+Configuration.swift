@@ -28,7 +28,6 @@ extension SupervisorPlan {
     }
     var plan = SupervisorPlan(
       node: node, elector: configuration.elector(node: node, keys: loaded.keys), balancer: balancer,
-      electorPath: try Self.helper("afloat-elector"), balancerPath: try Self.helper("afloat-balancer"),
       user: Privileges.serviceUser(), drainOnStop: configuration.balancer.stopTimeout)
     if let dns = configuration.dns, !dns.isWitness { plan.farewellToSites = min(dns.deadAfter * 3 / 10, .seconds(1)) }
     plan.siteKeys = loaded.siteKeys
@@ -37,17 +36,6 @@ extension SupervisorPlan {
       "AFLOAT_SOCKET=\(directories.socketPath)",
     ]
     self = plan
-  }
-
-  /// A helper executable: beside our own in a build folder, in ../libexec/afloat when installed.
-  private static func helper(_ name: String) throws -> String {
-    let own = try Files.ownExecutable()
-    let folder = own.lastIndex(of: "/").map { String(own[..<$0]) } ?? "."
-    let places = ["\(folder)/\(name)", "\(folder)/../libexec/afloat/\(name)"]
-    guard let found = places.first(where: Files.isExecutable) else {
-      throw StartFailure("\(name) is missing: it is neither at \(places[0]) nor at \(places[1])")
-    }
-    return found
   }
 
   /// The configuration with what should be known of the

@@ -7,7 +7,7 @@ package import AgentKit
 package import Control
 internal import Gate
 package import Kernel
-package import Logging
+internal import Logging
 package import Primitives
 package import Quorum
 internal import ServiceLifecycle
@@ -46,6 +46,7 @@ package final class Supervisor: ChildControls {
 
   /// What it starts with.
   let plan: SupervisorPlan
+  let programs: HelperPrograms
   /// Of the configuration in force. Held here alone, so that the sockets of a removed address close.
   private let listening: Mutex<ListeningSockets?>
   let board = StateBoard()
@@ -69,11 +70,12 @@ package final class Supervisor: ChildControls {
   private let ended: AsyncStream<Void>
   private let end: AsyncStream<Void>.Continuation
 
-  package init(
-    plan: SupervisorPlan, sockets: ListeningSockets?, events: EventLog, manager: ServiceManager, logger: Logger,
+  init(
+    plan: SupervisorPlan, programs: HelperPrograms, sockets: ListeningSockets?, events: EventLog,
+    manager: ServiceManager, logger: Logger,
     gate: GateWarden? = nil
   ) throws {
-    self.plan = plan
+    (self.plan, self.programs) = (plan, programs)
     listening = Mutex(sockets)
     self.events = events
     self.manager = manager

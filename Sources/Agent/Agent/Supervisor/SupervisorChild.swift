@@ -24,7 +24,7 @@ struct Child: ~Copyable {
   }
 
   let name: String
-  let path: String
+  private let program: OpenProgram
   private var process: ChildProcess?
   private var socket: ControlSocket?
   private var waiting: [Waiting] = []
@@ -46,9 +46,9 @@ struct Child: ~Copyable {
   var silentAt: Instant { isRunning ? lastHeard + Self.patience : .distantFuture }
   var nextDeadline: Instant { min(silentAt, restartAt ?? .distantFuture, killAt ?? .distantFuture) }
 
-  init(name: String, path: String) {
+  init(name: String, program: OpenProgram) {
     self.name = name
-    self.path = path
+    self.program = program
   }
 
   var isRunning: Bool { pid != nil }
@@ -82,7 +82,7 @@ struct Child: ~Copyable {
     do throws(SystemError) {
       let pair = try ControlSocket.pair()
       let child = try ChildProcess.start(
-        path, arguments: ["--user", user], descriptors: [pair.child.descriptor.raw] + descriptors)
+        program, arguments: ChildLaunch(user: user).arguments, descriptors: [pair.child.descriptor.raw] + descriptors)
       pid = child.pid
       processDescriptor = child.pidfd.raw
       process = consume child

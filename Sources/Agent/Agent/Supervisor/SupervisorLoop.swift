@@ -92,8 +92,8 @@ final class SupervisorLoop {
     poller = try Poller(capacity: 64)
     timer = try Timer()
     progress = try ProgressPage()
-    elector = Child(name: "elector", path: supervisor.plan.electorPath)
-    balancer = Child(name: "balancer", path: supervisor.plan.balancerPath)
+    elector = Child(name: "elector", program: supervisor.programs.elector)
+    balancer = Child(name: "balancer", program: supervisor.programs.balancer)
     let now = Clock.monotonic
     readyAtLatest = now + .seconds(10)
     nextKeepAlive = supervisor.manager.watchdogInterval == nil ? .distantFuture : now

@@ -28,7 +28,7 @@ package enum DrainOrders {
         }
         let weight = weights[ServerName(pool: pool.name, server: server.name)]
         let overridesFile: Bool =
-          server.startsInMaintenance == true && intents.overridesFile(ServerName(pool: pool.name, server: server.name))
+          server.startsInMaintenance && intents.overridesFile(ServerName(pool: pool.name, server: server.name))
         if administration != .ready || weight != nil || overridesFile {
           orders.append(
             ServerOrder(
@@ -91,7 +91,7 @@ extension Intents {
   package func servers(in pools: [PoolConfiguration]) -> [ServerName: ServerIntent] {
     var states: [ServerName: ServerIntent] = servers
     for pool in pools {
-      for server in pool.servers where server.startsInMaintenance == true {
+      for server in pool.servers where server.startsInMaintenance {
         let name: ServerName = ServerName(pool: pool.name, server: server.name)
         if !overridesFile(name) { states[name] = .maint }
       }

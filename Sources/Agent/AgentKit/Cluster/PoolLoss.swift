@@ -35,7 +35,7 @@ package struct PoolLoss: Equatable, Sendable {
   ) -> [PoolLoss] {
     let drains = drains ?? intents.drains
     let listeners = DrainOrders.switches(intents).applied(to: balancer.listeners, balancer.pools)
-    let used = Set(listeners.flatMap(\.pools) + (balancer.directPools ?? []))
+    let used = Set(listeners.flatMap(\.pools) + balancer.directPools)
     let seen = Dictionary(status.pools.map { ($0.name, $0.byName) }, uniquingKeysWith: { first, _ in first })
     /// Nil while it takes new clients, else why not. One of a node that is drained takes none soon.
     func obstacle(_ server: ServerConfiguration, in pool: String) -> String? {

@@ -11,9 +11,7 @@ package struct SupervisorPlan: Sendable {
   package var elector: ElectorConfiguration?
   /// Nil where no listener is configured.
   package var balancer: BalancerConfiguration?
-  /// Where the children's executables are, and as whom they run.
-  package var electorPath: String
-  package var balancerPath: String
+  /// The children run as this user.
   package var user: String
   /// All that checks and hooks get, `NAME=VALUE` each.
   package var programEnvironment: [String] = []
@@ -33,14 +31,12 @@ package struct SupervisorPlan: Sendable {
   package var ungatedVIPs: Set<String> = []
 
   package init(
-    node: NodeName, elector: ElectorConfiguration?, balancer: BalancerConfiguration?, electorPath: String,
-    balancerPath: String, user: String, drainOnStop: TimeSpan
+    node: NodeName, elector: ElectorConfiguration?, balancer: BalancerConfiguration?, user: String,
+    drainOnStop: TimeSpan
   ) {
     self.node = node
     self.elector = elector
     self.balancer = balancer
-    self.electorPath = electorPath
-    self.balancerPath = balancerPath
     self.user = user
     self.drainOnStop = drainOnStop
   }

@@ -155,7 +155,7 @@ package struct AlertSurvey {
       }
       for server in pool.servers where server.state == .up {
         let name = "\(pool.name)/\(server.name)"
-        guard let cause = sources.view.balancer?.failingServers?[name] else { continue }
+        guard let cause = sources.view.balancer?.failingServers[name] else { continue }
         facts.append(
           Fact(
             .serverDown, name, text: "server \(name) fails requests: \(cause)",

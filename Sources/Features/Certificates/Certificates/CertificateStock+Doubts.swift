@@ -34,7 +34,7 @@ extension CertificateStock {
     guard !names.isEmpty else { return [] }
     let use = CertificateUse(purpose: .listener, owner: listener.name, place: .init(path: "", kind: .served))
     let remedy = listener.tls?.acme == nil ? "add one to tls.certificates" : "add it to tls.acme.names"
-    let hosts = Set(listener.routes.flatMap { $0.match.hosts + ($0.match.serverNames ?? []) })
+    let hosts = Set(listener.routes.flatMap { $0.match.hosts + $0.match.serverNames })
     return hosts.union(listener.tls?.clients?.names ?? []).sorted().compactMap { host in
       // A route for a whole domain may be meant for just those of its names that have certificates.
       let isCovered =

@@ -34,7 +34,7 @@ struct CertificateCoverage: Sendable {
         broken += items(files.filter { $0.state == .unusable }.map(Self.fileName))
       }
       broken += items(files.filter { $0.state == .expired || $0.state == .early }.flatMap(\.names))
-      routed += items(listener.routes.flatMap { $0.match.hosts + ($0.match.serverNames ?? []) })
+      routed += items(listener.routes.flatMap { $0.match.hosts + $0.match.serverNames })
     }
     var seen: Set<Item> = []
     missing = (broken + routed).filter { seen.insert($0).inserted }

@@ -44,7 +44,7 @@ actor DutyReporter: AgentPart {
   }
 
   private func reportDuties(_ step: inout ClusterStep) {
-    guard let dns = keeper.current?.plan.dns, dns.isOneCluster == true, dns.names.contains(where: { $0.follows == nil })
+    guard let dns = keeper.current?.plan.dns, dns.isOneCluster, dns.names.contains(where: { $0.follows == nil })
     else { return keeper.drainedNames = [] }
     let members = cluster.plan.cluster.members.filter { $0.role != .witness }
     let drained = Set(members.filter { step.report.draining.contains($0.name) }.compactMap(\.site))

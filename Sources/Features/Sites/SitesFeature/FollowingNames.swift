@@ -20,7 +20,7 @@ struct FollowingNames {
 
   init(_ dns: DNSConfiguration, _ cluster: Cluster?) {
     self.dns = dns
-    guard dns.isOneCluster == true, let cluster else { return }
+    guard dns.isOneCluster, let cluster else { return }
     let voters = cluster.plan.cluster.members.filter { $0.role != .observer }
     let dead = Set((cluster.controls.view.elector?.members ?? []).filter { $0.state == .dead }.map(\.name))
     let fresh = cluster.freshReports

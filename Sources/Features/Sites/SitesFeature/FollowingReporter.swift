@@ -31,7 +31,7 @@ actor FollowingReporter: AgentPart {
     if exchange(&endsKeepAlive, with: !leaving.isEmpty) || endsKeepAlive {
       children.endKeepAlive(at: Set(leaving.map(\.address)).sorted(), for: "sites")
     }
-    guard let dns = keeper.current?.plan.dns, dns.isOneCluster == true else { return }
+    guard let dns = keeper.current?.plan.dns, dns.isOneCluster else { return }
     let now = step.now
     cachedUntil = cachedUntil.filter { $0.value > now }
     known.formIntersection(cluster.plan.services.map(\.name))

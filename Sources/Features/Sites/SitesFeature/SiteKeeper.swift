@@ -96,7 +96,7 @@ final class SiteKeeper: AgentPart {
 
   /// A spanning cluster has no NAT, and its names follow the leader even to an address that nothing responds on.
   func risks(of change: ProposedChange) -> [Risk] {
-    guard case .load(let reload) = change, let dns = reload.configuration.dns, dns.isOneCluster == true else {
+    guard case .load(let reload) = change, let dns = reload.configuration.dns, dns.isOneCluster else {
       return []
     }
     let (own, before) = (NetlinkConnection.ownAddresses(), reload.before.dns?.localAddresses ?? [])

@@ -42,7 +42,7 @@ struct SitePlan: Sendable {
     poolPlaces = Dictionary(configuration.pools.enumerated().map { ($1.name, $0) }) { first, _ in first }
     poolsOfRoutes = Dictionary(
       configuration.listeners.flatMap(\.sharesByRoute).map { ($0.key, $0.value.pools) }, uniquingKeysWith: +)
-    let cluster = dns.isOneCluster == true ? nil : configuration.cluster
+    let cluster = dns.isOneCluster ? nil : configuration.cluster
     members = Dictionary(uniqueKeysWithValues: (cluster?.members ?? []).map { ($0.name, $0.address) })
     voters = cluster?.leaders ?? []
     movesVIP = Set(configuration.vips.filter { $0.name == dns.vip }.flatMap(\.requires).map(\.kind))

@@ -45,7 +45,7 @@ extension Lint {
     let first: RouteConfiguration? = listener.routes.first {
       $0.servesContent || $0.match.isEmpty || $0.match.testsSource
     }
-    if header != "x-forwarded-for", let first, first.protects, first.match.isEmpty, first.exception.peers != nil {
+    if header != "x-forwarded-for", let first, first.protects, first.match.isEmpty, first.exception.testsPeer {
       return
     }
     let decidesAccess = listener.routes.indices.contains { place in
@@ -71,8 +71,8 @@ extension Lint {
 
   /// Whether a client gains access by being in this address list.
   private func admits(by path: String, on listener: ListenerConfiguration) -> Bool {
-    func names(_ match: Match) -> Bool { ((match.sourceFiles ?? []) + (match.peerFiles ?? [])).contains(path) }
-    return listener.forwardedTrustFiles?.contains(path) == true
+    func names(_ match: Match) -> Bool { (match.sourceFiles + match.peerFiles).contains(path) }
+    return listener.forwardedTrustFiles.contains(path)
       || listener.routes.enumerated().contains { place, route in
         names(route.exception) && (route.protects || !route.servesContent)
           || names(route.match) && route.servesContent && (route.auth == nil || isExemption(at: place, of: listener))
@@ -166,7 +166,7 @@ extension Lint {
     test("client_certificate", match.clientCertificate, commonName)
     for (key, fields) in [("query", match.query), ("cookie", match.cookies)] {
       test(key, fields) { syntax.name($0.name) }
-      for field in fields ?? [] {
+      for field in fields {
         test("\(key).\(field.name.abbreviated)", field.values) {
           parameter($0, named: field.name, isOfQuery: key == "query")
         }

@@ -17,7 +17,7 @@ extension Lint {
     key: String, Misreading
   )] {
     var all: [(key: String, Misreading)] = []
-    for (key, fields) in [("header", match.fields), ("header_regex", match.fieldPatterns ?? [])] {
+    for (key, fields) in [("header", match.fields), ("header_regex", match.fieldPatterns)] {
       for field in fields {
         if let found = matchedHeader(field.name, isPresenceEnough: field.values.isEmpty && !isNegated, of: listener) {
           all.append((key, found))
@@ -38,7 +38,7 @@ extension Lint {
     key: String, Misreading
   )] {
     var all: [(key: String, Misreading)] = []
-    for (key, fields) in [("header", match.fields), ("header_regex", match.fieldPatterns ?? [])] {
+    for (key, fields) in [("header", match.fields), ("header_regex", match.fieldPatterns)] {
       for field in fields where !field.values.isEmpty && requestHeader(field.name, of: listener) == nil {
         let name = field.name.lowercased()
         if name == "host", !isNegated, key == "header" || field.values.allSatisfy(missesSpellingsOfHost) {
@@ -53,7 +53,7 @@ extension Lint {
         let found = Misreading.missing(
           field.name, "can be written by the client", "write `source`, and set forwarded.client behind a proxy")
         let isSure =
-          !hasProxies && !match.testsSource && match.peers == nil && !Self.addressHeadersOfCDNs.contains(name)
+          !hasProxies && !match.testsSource && !match.testsPeer && !Self.addressHeadersOfCDNs.contains(name)
         all.append((key, found.with(isSure ? .matchesOthers : .harmless)))
       }
     }
@@ -87,7 +87,7 @@ extension Lint {
     if let found = syntax.name(name) { return found }
     let lower = name.lowercased()
     let remedy: String
-    if name.contains("_"), listener.forwardedUnderscores != true {
+    if name.contains("_"), !listener.forwardedUnderscores {
       let hyphenated = name.trimmingPrefix("http_").replacing("_", with: "-")
       remedy = "write \(hyphenated), or set forwarded.underscores: yes"
     } else if HTTPWords.needsTrust(lower), !listener.trustsProxies {

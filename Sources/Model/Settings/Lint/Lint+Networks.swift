@@ -16,7 +16,7 @@ extension Lint {
       listener.forwardedClient != nil || listener.bind.contains(where: { $0.address.family == .v6 })
     else { return }
     var others: Match = route.match
-    (others.sources, others.sourceFiles) = ([AddressPrefix("2000::/3")].compactMap(\.self), nil)
+    (others.sources, others.sourceFiles) = ([AddressPrefix("2000::/3")].compactMap(\.self), [])
     let isRefused: Bool = listener.routes.contains {
       $0.protects && !$0.admitsMore(than: route) && coverage.covers($0.match, others)
     }
@@ -39,7 +39,7 @@ extension Lint {
     let isMisread: Bool =
       route.protects && route.match.sources.contains { $0.length > 0 && !hasProxy($0) }
       || route.protects && trust.allSatisfy { $0.length > Self.lengthOfEverybody }
-        && !Set(route.match.sourceFiles ?? []).isSubset(of: listener.forwardedTrustFiles ?? [])
+        && !Set(route.match.sourceFiles).isSubset(of: listener.forwardedTrustFiles)
       || route.protects && admitsProxy(route.exception.sources)
       || admitsProxy(route.match.sources) && isExemption(at: place, of: listener)
     guard isMisread else { return }
@@ -52,8 +52,8 @@ extension Lint {
   private mutating func reviewFallThrough(at place: Int, of listener: ListenerConfiguration) {
     let route: RouteConfiguration = listener.routes[place]
     var anyClient: Match = route.match
-    (anyClient.sources, anyClient.peers, anyClient.clientCertificate) = ([], nil, nil)
-    (anyClient.sourceFiles, anyClient.peerFiles) = (nil, nil)
+    (anyClient.sources, anyClient.peers, anyClient.clientCertificate) = ([], [], nil)
+    (anyClient.sourceFiles, anyClient.peerFiles) = ([], [])
     guard anyClient != route.match, route.auth == nil || !anyClient.isEmpty, route.onlyLeads(to: listener.pool),
       route.match.sources.allSatisfy({ $0.length > 0 }),
       !listener.routes[..<place].contains(where: { coverage.takesAll($0, of: route.match, except: route.exception) }),

@@ -15,7 +15,7 @@ extension Lint {
     }
     review(route.requestFields, owner, "headers.request")
     review(route.responseFields, owner, "headers.response")
-    for rule in route.onResponse ?? [] {
+    for rule in route.onResponse {
       review(rule.edits, owner, "headers.on_response")
       for field in rule.match.fields + (rule.exception?.fields ?? []) {
         add(owner, "headers.on_response.match.header", syntax.name(field.name))
@@ -55,7 +55,7 @@ extension Lint {
       let found = variables.misreading(of: path, in: path.contains("{") ? .template : .literal)
       add(owner, "rewrite.path", found)
     }
-    for rewrite in route.locationRewrites ?? [] {
+    for rewrite in route.locationRewrites {
       add(
         owner, "rewrite.location.from", syntax.exactValue(rewrite.from) { _ in "write the plain beginning of the URL" })
       for (key, text) in [("from", rewrite.from), ("to", rewrite.to)] {
@@ -71,7 +71,7 @@ extension Lint {
     for (operation, fields) in [("set", edits.set), ("add", edits.add)] {
       for field in fields {
         add(owner, "\(key).\(operation)", editedName(field.name))
-        let context: ForeignVariable.Context = field.isTemplate == true ? .template : .literal
+        let context: ForeignVariable.Context = field.isTemplate ? .template : .literal
         let found = variables.misreading(of: field.value, in: context, isSecret: isSecret(field.name))
         add(owner, "\(key).\(operation).\(field.name)", found)
       }
@@ -121,7 +121,7 @@ extension Lint {
     case .files(let root, let index): reviewFiles(owner, "when_all_down.static", root, index)
     case .error, .pool: break
     }
-    reviewFixed(pool.check.headers ?? [], owner, "check.headers")
+    reviewFixed(pool.check.headers, owner, "check.headers")
     switch pool.check.kind {
     case .http(let path, _, let host, let expect):
       add(owner, "check.http", fixed(path))
@@ -132,7 +132,7 @@ extension Lint {
       add(owner, "check.expect.body_regex", expect.bodyPattern.flatMap(syntax.bodyPattern))
     case .tcp(let send, let expect):
       reviewStep(owner, "check.tcp", send, expect)
-      for step in pool.check.laterSteps ?? [] { reviewStep(owner, "check.tcp", step.send, step.expect) }
+      for step in pool.check.laterSteps { reviewStep(owner, "check.tcp", step.send, step.expect) }
     case .udp(let send, let expect): reviewStep(owner, "check.udp", send, expect ?? [])
     case .none, .grpc, .script, .database: break
     }

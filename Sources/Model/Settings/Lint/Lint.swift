@@ -47,7 +47,7 @@ struct Lint {
   /// For an address list that has just been loaded.
   static func addWarnings(to configuration: inout Configuration, on file: AddressFile) {
     var lint = Lint(pools: [])
-    for listener in configuration.listeners where listener.forwardedTrustFiles?.contains(file.list.path) == true {
+    for listener in configuration.listeners where listener.forwardedTrustFiles.contains(file.list.path) {
       lint.reviewWidth(of: file.widest.map { [$0] } ?? [], trustedBy: listener)
     }
     lint.reviewMisfits(in: file, of: configuration.listeners)

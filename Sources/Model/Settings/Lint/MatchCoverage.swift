@@ -32,11 +32,11 @@ final class MatchCoverage {
 
   func covers(_ wide: Match, _ narrow: Match) -> Bool {
     spend() && holds(wide.hosts, narrow.hosts, Self.covers(host:_:)) && coversPaths(wide, narrow)
-      && holds(wide.serverNames ?? [], narrow.serverNames ?? [], Self.covers(host:_:))
-      && holds(wide.serverNamePatterns ?? [], narrow.serverNamePatterns ?? [], ==)
+      && holds(wide.serverNames, narrow.serverNames, Self.covers(host:_:))
+      && holds(wide.serverNamePatterns, narrow.serverNamePatterns, ==)
       && holds(wide.methods, narrow.methods, ==)
-      && coversNetworks((wide.sources, wide.sourceFiles ?? []), (narrow.sources, narrow.sourceFiles ?? []))
-      && coversNetworks((wide.peers ?? [], wide.peerFiles ?? []), (narrow.peers ?? [], narrow.peerFiles ?? []))
+      && coversNetworks((wide.sources, wide.sourceFiles), (narrow.sources, narrow.sourceFiles))
+      && coversNetworks((wide.peers, wide.peerFiles), (narrow.peers, narrow.peerFiles))
       && coversValues(wide.fields, narrow.fields, ignoresCase: true)
       && coversValues(wide.fieldPatterns, narrow.fieldPatterns, ignoresCase: true)
       && coversValues(wide.query, narrow.query) && coversValues(wide.cookies, narrow.cookies)
@@ -119,9 +119,9 @@ final class MatchCoverage {
     }
   }
 
-  private func coversValues(_ wide: [Match.Field]?, _ narrow: [Match.Field]?, ignoresCase: Bool = false) -> Bool {
-    (wide ?? []).allSatisfy { field in
-      (narrow ?? []).contains {
+  private func coversValues(_ wide: [Match.Field], _ narrow: [Match.Field], ignoresCase: Bool = false) -> Bool {
+    wide.allSatisfy { field in
+      narrow.contains {
         spend() && (ignoresCase ? $0.name.lowercased() == field.name.lowercased() : $0.name == field.name)
           && holds(field.values, $0.values, ==)
       }

@@ -46,7 +46,7 @@ final class CacheManager {
   /// `applied` is the agent's configuration after switches and the detours of sites. A diverted route keeps its copies, but
   /// its pages are not fetched.
   func configure(_ configuration: BalancerConfiguration, applied: BalancerConfiguration, now: Instant) {
-    let limits: CacheLimits = configuration.cache ?? CacheLimits()
+    let limits: CacheLimits = configuration.cache
     memory = limits.memory
     cache.store.setLimits(memory: limits.memory, largest: limits.largest)
     let next: [ListenerConfiguration] = configuration.listeners.filter { [$0].hasCache }

@@ -21,12 +21,12 @@ extension RouteBuilder {
   {
     guard let cache = route.cache else { return nil }
     let clientHeader: [String] = listener.forwardedClient.map { [$0] } ?? []
-    let templated: [FieldText] = (route.requestFields.set + route.requestFields.add).filter { $0.isTemplate == true }
+    let templated: [FieldText] = (route.requestFields.set + route.requestFields.add).filter { $0.isTemplate }
     let rule: CacheRule = CacheRule(
       route: route.cacheIdentity(in: listener), lifetime: cache.lastGood, isForced: cache.force,
       ignoredHeaders: cache.ignoreHeaders + clientHeader,
       ignoredCookies: cache.ignoreCookies + route.shares.compactMap { cookies[$0.pool] },
-      ignoredParameters: cache.ignoreQuery ?? CacheConfiguration.trackingParameters, paths: cache.only,
+      ignoredParameters: cache.ignoreQuery, paths: cache.only,
       clientHeaders: templated.map(\.name) + clientHeader, keep: texts)
     let parts: TemplateParts = memory.keep(requestLines.filter { $0.placeholder?.stage == .head })
     return memory.keep([CacheRecord(rule: rule, keyParts: parts, furtherPorts: memory.keep(listener.furtherPorts))])
@@ -56,8 +56,8 @@ extension RouteConfiguration {
     (route.name, route.action, route.split, route.rateLimit) = (
       "\(listener.name) \(listener.usualPorts)", .pool(""), nil, nil
     )
-    (route.responseFields, route.onResponse, route.locationRewrites) = (FieldEdits(), nil, nil)
-    (route.compress, route.log) = (nil, nil)
+    (route.responseFields, route.onResponse, route.locationRewrites) = (FieldEdits(), [], [])
+    (route.compress, route.log) = (nil, true)
     route.cache?.lastGood = .zero
     route.cache?.warmEvery = .zero
     route.cache?.warm = []
@@ -72,7 +72,7 @@ extension BalancerConfiguration {
     var (own, ofServers): ([String: String], Set<String>) = ([:], [])
     for pool in pools {
       guard case .cookie(let name, _, _, _) = pool.affinity else { continue }
-      if pool.cookieSetByServer == true { ofServers.insert(name) } else { own[pool.name] = name }
+      if pool.cookieSetByServer { ofServers.insert(name) } else { own[pool.name] = name }
     }
     return own.filter { !ofServers.contains($0.value) }
   }

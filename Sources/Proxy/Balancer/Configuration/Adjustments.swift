@@ -46,7 +46,7 @@ struct Adjustments: Equatable {
       let leases = dns.leases(result.listeners, configured: configuration.listeners, result.pools)
       for pool in result.pools.indices { result.pools[pool].leasedTo = leases[result.pools[pool].name] }
       result.listeners = dns.routing(
-        result.listeners, configured: configuration.listeners, orders: names, lists: configuration.addressLists ?? [])
+        result.listeners, configured: configuration.listeners, orders: names, lists: configuration.addressLists)
     }
     return result
   }

@@ -60,9 +60,9 @@ struct PoolTerms {
     queueTimeout = Snapshot.ticks(pool.queue.timeout)
     self.standIn = PoolSlot(standIn)
     errorPages = memory.pages(pool.errorPages)
-    intercepted = memory.keep(pool.interceptErrors ?? [])
+    intercepted = memory.keep(pool.interceptErrors)
     sorry = SorrySite(pool, memory)
-    cookieIsSetByServer = pool.cookieSetByServer == true
+    cookieIsSetByServer = pool.cookieSetByServer
     portOffset = pool.portOffset
     isLeased = pool.leasedTo != nil
     fencesBackups = pool.onFailback == .reset
@@ -87,7 +87,7 @@ struct PoolTerms {
     if retryCauses.contains(.reusedConnection) && pool.retry.attempts > 0 { methodsOverNew = retryMethods }
     for status in pool.retry.status where (500..<564).contains(status) { retryStatuses |= 1 << UInt64(status - 500) }
     retryPause = pool.retry.pause.map(Snapshot.ticks) ?? 0
-    sameServerAttempts = UInt8(clamping: pool.retry.sameServer ?? 0)
+    sameServerAttempts = UInt8(clamping: pool.retry.sameServer)
     isDownWhenUnreachable = pool.whenUnreachable == 503
     if retryStatuses != 0 { retryCauses.insert(.status) }
     let wait = "\(pool.queue.timeout.milliseconds) ms"

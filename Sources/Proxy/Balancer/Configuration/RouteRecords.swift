@@ -147,7 +147,7 @@ struct RouteBuilder {
   }
 
   private func edits(_ edits: FieldEdits) -> EditsRecord {
-    let lines = (edits.set + edits.add).filter { $0.isTemplate != true }.map { "\($0.name): \($0.value)\r\n" }.joined()
+    let lines = (edits.set + edits.add).filter { !$0.isTemplate }.map { "\($0.name): \($0.value)\r\n" }.joined()
     let names = edits.remove + edits.set.map(\.name)
     return EditsRecord(
       lines: memory.text(lines), cut: memory.keep(names.map { memory.text($0.lowercased()) }),
@@ -163,8 +163,8 @@ struct RouteBuilder {
     var conditions: [RouteCondition] = []
     if !match.methods.isEmpty { conditions.append(.method(texts(match.methods))) }
     if match.testsSource { conditions.append(.source(addresses(match.sources, match.sourceFiles))) }
-    if let peers = match.peers { conditions.append(.peer(addresses(peers, match.peerFiles))) }
-    for hosts in [match.hosts, match.serverNames ?? []] where !hosts.isEmpty {
+    if match.testsPeer { conditions.append(.peer(addresses(match.peers, match.peerFiles))) }
+    for hosts in [match.hosts, match.serverNames] where !hosts.isEmpty {
       let rules = hosts.map { host in
         let isWildcard = host.hasPrefix("*")
         return HostRule(name: memory.text(String(host.dropFirst(isWildcard ? 1 : 0))), isWildcard: isWildcard)
@@ -176,14 +176,16 @@ struct RouteBuilder {
     for field in match.fields {
       conditions.append(.field(name: memory.text(field.name.lowercased()), values: texts(field.values)))
     }
-    conditions += (match.query ?? []).map { .parameter(name: memory.text($0.name), values: texts($0.values)) }
-    conditions += (match.cookies ?? []).map { .cookie(name: memory.text($0.name), values: texts($0.values)) }
+    conditions += match.query.map { .parameter(name: memory.text($0.name), values: texts($0.values)) }
+    conditions += match.cookies.map { .cookie(name: memory.text($0.name), values: texts($0.values)) }
     if let names = match.clientCertificate { conditions.append(.certificate(texts(names))) }
-    if let patterns = match.serverNamePatterns { conditions.append(.serverNamePattern(try compiled(patterns, route))) }
+    if !match.serverNamePatterns.isEmpty {
+      conditions.append(.serverNamePattern(try compiled(match.serverNamePatterns, route)))
+    }
     if !match.pathPatterns.isEmpty {
       conditions.append(.pathPattern(try compiled(match.pathPatterns, route, ignoresCase: ignoresCase)))
     }
-    for field in match.fieldPatterns ?? [] {
+    for field in match.fieldPatterns {
       conditions.append(
         .fieldPattern(name: memory.text(field.name.lowercased()), patterns: try compiled(field.values, route)))
     }
@@ -206,8 +208,8 @@ struct RouteBuilder {
     return memory.keep(patterns)
   }
 
-  func addresses(_ networks: [AddressPrefix], _ files: [String]?) -> AddressSets {
-    let tables = (networks.isEmpty ? [] : [AddressTable(networks)]) + (files ?? []).compactMap { lists[$0] }
+  func addresses(_ networks: [AddressPrefix], _ files: [String]) -> AddressSets {
+    let tables = (networks.isEmpty ? [] : [AddressTable(networks)]) + files.compactMap { lists[$0] }
     return memory.keep(tables.map { memory.object($0).takeUnretainedValue().set })
   }
 
@@ -215,7 +217,7 @@ struct RouteBuilder {
 }
 
 extension RouteConfiguration.Match {
-  fileprivate var testsHeader: Bool { !fields.isEmpty || fieldPatterns?.isEmpty == false }
+  fileprivate var testsHeader: Bool { !fields.isEmpty || !fieldPatterns.isEmpty }
 }
 
 /// `respond` of a route or a pool.

@@ -153,8 +153,8 @@ struct Snapshot: @unchecked Sendable {
   }
 
   /// At least one; 0 for nothing.
-  static func seconds(_ span: TimeSpan?) -> Int32 {
-    span.map { Int32(clamping: max(1, ($0.nanoseconds + 999_999_999) / 1_000_000_000)) } ?? 0
+  static func seconds(_ span: TimeSpan) -> Int32 {
+    Int32(clamping: max(1, (span.nanoseconds + 999_999_999) / 1_000_000_000))
   }
 
   /// At least one, at most a year.

@@ -106,7 +106,7 @@ struct SnapshotMaker {
     }
     let pairs = zip(configuration.pools, poolList).map { ($0.name, PoolSlot($1)) }
     let pools = Dictionary(pairs, uniquingKeysWith: { first, _ in first })
-    take(configuration.addressLists ?? [])
+    take(configuration.addressLists)
     var restOfRoutes = routeList[...]
     for (index, listener) in configuration.listeners.enumerated() {
       let own = Array(restOfRoutes.prefix(listener.routes.count))
@@ -204,7 +204,7 @@ struct SnapshotMaker {
     snapshot.countsForProxies = countsForProxies
     snapshot.node = memory.text(node)
     var tagged: Set<String> = []
-    for pool in configuration.pools where pool.cookieSetByServer == true {
+    for pool in configuration.pools where pool.cookieSetByServer {
       if case .cookie(let name, _, _, _) = pool.affinity { tagged.insert(name) }
     }
     snapshot.taggedCookies = memory.keep(tagged.map { CookieName(memory.text($0)) })
@@ -213,7 +213,7 @@ struct SnapshotMaker {
       let hasID = access.format == .template ? parts.contains { $0.placeholder == .requestID } : access.format != .hap
       snapshot.logDetail = hasID ? .fields : .requestLine
       snapshot.loggedValues = memory.keep(parts.filter { $0.placeholder?.isInLogRecord == false })
-      snapshot.logsOnlyErrors = access.onlyErrors == true
+      snapshot.logsOnlyErrors = access.onlyErrors
     }
     var parts: [AnyObject] = [nobody] + listeners.compactMap { $0?.part } + pools.compactMap { $0 }
     for case let entry? in servers where pools[entry.record.pool.offset] !== entry.part { parts.append(entry.part) }

@@ -79,12 +79,12 @@ final class PoolPart {
     let server = source.pool.servers[place]
     let speaksHTTP2 = source.pool.protocol == .h2
     var setCookie = Text.empty
-    let isSetByServer = source.pool.cookieSetByServer == true
+    let isSetByServer = source.pool.cookieSetByServer
     if let tag, !isSetByServer, case .cookie(let name, let maxAge, let secure, let sameSite) = source.pool.affinity {
       let seconds = maxAge.map { $0.nanoseconds / 1_000_000_000 }
       setCookie = memory.keep(
         AffinityCookie.line(name: name, tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite)
-          + (source.pool.cookiePrivate == true ? Array("Cache-Control: private\r\n".utf8) : []))
+          + (source.pool.cookiePrivate ? Array("Cache-Control: private\r\n".utf8) : []))
     }
     return ServerRecord(
       address: SocketAddress(server.endpoint), pool: PoolSlot(source.slot), place: Int32(place), setCookie: setCookie,
@@ -95,7 +95,7 @@ final class PoolPart {
         source.servedByHeaders.map { memory.text("\($0): \(source.node)/\(server.name)\r\n") }),
       name: memory.text(server.name),
       tls: source.pool.tls(of: server).map { memory.object(SecureServer($0, speaksHTTP2: speaksHTTP2)) },
-      isReused: server.proxyHeader == nil && source.pool.reuse == nil && source.pool.portOffset == nil,
+      isReused: server.proxyHeader == nil && source.pool.reuse == .safe && source.pool.portOffset == nil,
       cookieTag: isSetByServer ? tag : nil, speaksHTTP2: speaksHTTP2)
   }
 }
@@ -161,9 +161,10 @@ final class ListenerPart {
     case .xForwarded: options.insert(.addsXForwarded)
     case .forwarded: options.insert(.addsForwarded)
     case .both: options.formUnion([.addsXForwarded, .addsForwarded])
-    case .none: if listener.forwardedForAlone == true { options.insert(.addsXForwardedFor) }
+    case .xForwardedFor: options.insert(.addsXForwardedFor)
+    case .none: break
     }
-    if listener.forwardedUnderscores == true { options.insert(.keepsUnderscoreNames) }
+    if listener.forwardedUnderscores { options.insert(.keepsUnderscoreNames) }
     if listener.tls != nil { options.insert(.statesCertificates) }
     let tls = memory.keep(TLSRecord(listener, memory).map { [$0] } ?? [])
     let limits = listener.limits
@@ -177,7 +178,7 @@ final class ListenerPart {
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
     let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)
     let streams = HTTP2Session.Terms(
-      streamCount: limits.streams ?? ListenerConfiguration.Limits.usualStreams, headByteCount: headByteCount)
+      streamCount: limits.streams, headByteCount: headByteCount)
     record = ListenerRecord(
       isHTTP: listener.mode == .http, pool: pool,
       routes: try builder.records(listener, slots: source.routeSlots),
@@ -187,7 +188,7 @@ final class ListenerPart {
         targetByteCount: headByteCount),
       requestHead: Snapshot.ticks(listener.timeouts.requestHead), idle: Snapshot.ticks(listener.timeouts.idle),
       clientBody: Snapshot.ticks(listener.timeouts.clientBody), tunnel: Snapshot.ticks(listener.timeouts.tunnel),
-      keepalive: Snapshot.seconds(listener.keepalive), allowsSlowBodies: listener.timeouts.allowsSlowBodies == true,
+      keepalive: Snapshot.seconds(listener.keepalive), allowsSlowBodies: listener.timeouts.allowsSlowBodies,
       maximumConnections: max(1, limits.connections), maximumBodyByteCount: limits.bodyByteCount ?? Int64.max,
       maximumConnectionsPerSource: limits.connectionsPerSource ?? 0,
       trusted: builder.addresses(listener.forwardedTrust, listener.forwardedTrustFiles),
@@ -197,7 +198,7 @@ final class ListenerPart {
       routesByName: listener.routes.contains(where: \.matchesServerName),
       tellsPort: listener.forwardedPort, errorPages: memory.pages(listener.errorPages),
       http2: listener.http2 == .no ? nil : streams, takesPlainHTTP2: listener.http2 == .yes,
-      addsVia: listener.forwardedVia ?? true, halfClosed: listener.timeouts.halfClosed.map(Snapshot.ticks),
+      addsVia: listener.forwardedVia, halfClosed: listener.timeouts.halfClosed.map(Snapshot.ticks),
       layers: try builder.layers(of: listener))
   }
 }

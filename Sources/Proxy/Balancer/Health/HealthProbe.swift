@@ -95,7 +95,7 @@ struct HealthProbe {
     let check = pool.check
     let endpoint = Endpoint(address: server.endpoint.address, port: check.port ?? server.endpoint.port)
     kind = check.kind
-    steps = check.laterSteps ?? []
+    steps = check.laterSteps
     tls = pool.tlsOfCheck(server)
     var withoutHost = pool
     withoutHost.check.kind = .none
@@ -121,7 +121,7 @@ struct HealthProbe {
       message = GRPCHealth.request(
         service: service, host: server.host ?? pool.authority(of: server, port: endpoint.port))
     case .http(let path, let method, let host, _):
-      let own = check.headers ?? []
+      let own = check.headers
       let usual = [FieldText(name: "User-Agent", value: "afloat-check"), FieldText(name: "Accept", value: "*/*")]
       let fields = usual.filter { field in !own.contains { $0.name.lowercased() == field.name.lowercased() } } + own
       let head =

@@ -119,7 +119,7 @@ extension PoolConfiguration {
     var settings: PassiveSettings = PassiveSettings(
       failures: min(max(1, passive.failures), PassiveSettings.largestFailureCount), within: passive.within,
       eject: passive.eject, atMostPercent: min(max(0, passive.atMostPercent), 100))
-    settings.requiresProof = passive.requireProof ?? true
+    settings.requiresProof = passive.requireProof
     return settings
   }
 

@@ -22,12 +22,12 @@ enum RefusalHeaders {
   /// `headers.response` as a rule without conditions, and then those of `headers.on_response`.
   static func rules(of route: RouteConfiguration) -> [ResponseRule] {
     func applies(_ name: String) -> Bool {
-      route.editsRefusals == true
+      route.editsRefusals
         ? !describesContent(name.lowercased()) : Array(name.utf8).withUnsafeBufferPointer(isNeeded)
     }
     var first = ResponseRule()
     first.edits = route.responseFields
-    return ([first] + (route.onResponse ?? [])).compactMap { whole in
+    return ([first] + route.onResponse).compactMap { whole in
       var rule = whole
       rule.edits.set.removeAll { !applies($0.name) }
       rule.edits.add.removeAll { !applies($0.name) }

@@ -33,7 +33,7 @@ extension RouteBuilder {
           exceptions: try conditions(route.exception.lenient, route.name, ignoresCase: true)))
     }
     let proxy: IPAddress? =
-      listener.forwardedTrust.first?.address ?? listener.forwardedTrustFiles?.first.flatMap { lists[$0]?.first }
+      listener.forwardedTrust.first?.address ?? listener.forwardedTrustFiles.first.flatMap { lists[$0]?.first }
     let layers = ListenerLayers(
       clientHeader: texts(listener.forwardedClient.map { [$0] } ?? []),
       keptForwarded: listener.forwardedKeep.map { texts($0) }, proxy: proxy, reservedHeaders: texts(Array(reserved)),
@@ -68,22 +68,22 @@ extension RouteBuilder {
     let response = try lines(route.responseFields, for: .responseHeader)
     let path = try memory.template(route.pathRewrite ?? "", for: .url)
     var (locations, later): ([(from: TemplateParts, to: TemplateParts)], [TemplatePart]) = ([], response)
-    for rewrite in route.locationRewrites ?? [] {
+    for rewrite in route.locationRewrites {
       let (from, to) = (try memory.template(rewrite.from, for: .url), try memory.template(rewrite.to, for: .url))
       locations.append((memory.keep(from), memory.keep(to)))
       later += from + to
     }
     var rules: [ResponseRuleRecord] = []
-    for rule in route.onResponse ?? [] { rules.append(try ResponseRuleRecord(rule, memory)) }
+    for rule in route.onResponse { rules.append(try ResponseRuleRecord(rule, memory)) }
     later += rules.flatMap(\.lines)
     let all = [request, path, later, redirect].joined()
-    let options: [Any?] = [route.auth, route.split, route.compress, route.log, route.onResponse, route.cache]
-    if all.isEmpty && options.allSatisfy({ $0 == nil }) { return nil }
+    let options: [Any?] = [route.auth, route.split, route.compress, route.cache]
+    if all.isEmpty && route.log && rules.isEmpty && options.allSatisfy({ $0 == nil }) { return nil }
     let hasGroups = all.contains { $0.placeholder == .group }
     let layers = RouteLayers(
       auth: try route.auth.flatMap(auth), split: try split(of: route), compression: route.compress.map(rule),
       cache: cache(of: route, in: listener, requestLines: request),
-      isLogged: route.log ?? true, requestLines: memory.keep(request), responseLines: memory.keep(response),
+      isLogged: route.log, requestLines: memory.keep(request), responseLines: memory.keep(response),
       responseRules: memory.keep(rules), path: memory.keep(path), locations: memory.keep(locations),
       savedValues: memory.keep(later.filter { $0.placeholder?.stage == .head }),
       groups: try compiled(hasGroups ? route.match.pathPatterns : [], route.name, captures: true))
@@ -91,7 +91,7 @@ extension RouteBuilder {
   }
 
   private func lines(_ edits: FieldEdits, for place: Template.Place) throws(BalancerFault) -> [TemplatePart] {
-    try memory.lines((edits.set + edits.add).filter { $0.isTemplate == true }, for: place)
+    try memory.lines((edits.set + edits.add).filter { $0.isTemplate }, for: place)
   }
 
   private func slot(_ pool: String) throws(BalancerFault) -> PoolSlot {
@@ -146,14 +146,14 @@ extension RecordMemory {
     var parts: [TemplatePart] = []
     for field in fields {
       parts += try template(
-        "\(field.name): \(field.isTemplate == true ? field.value : Template.escaping(field.value))\r\n", for: place)
+        "\(field.name): \(field.isTemplate ? field.value : Template.escaping(field.value))\r\n", for: place)
     }
     return parts
   }
 
-  func pages(_ pages: [ErrorPage]?) -> UnsafeBufferPointer<LocalPage> {
+  func pages(_ pages: [ErrorPage]) -> UnsafeBufferPointer<LocalPage> {
     keep(
-      (pages ?? []).map {
+      pages.map {
         LocalPage(statuses: $0.statuses, status: $0.status, fields: text($0.fields), body: keep($0.body))
       })
   }

@@ -16,7 +16,6 @@ final class AccessLog: Sendable {
   /// A wake-up that was missed costs this much.
   private static let idling = TimeSpan.milliseconds(200)
   /// local0 and info, as HAProxy's.
-  private static let usualFacility: Int = 16
   private static let syslogLevel: Int = 6
 
   /// Where lines go.
@@ -178,7 +177,7 @@ final class AccessLog: Sendable {
       }
       if wanted != settings {
         (settings, headerSecond) = (wanted, -1)
-        line = LogLine(wanted.format, template: wanted.template, captures: wanted.capture ?? [])
+        line = LogLine(wanted.format, template: wanted.template, captures: wanted.capture)
       }
       let format: AccessLogConfiguration.Format = settings.format
       adopt(target, incoming)
@@ -269,11 +268,11 @@ final class AccessLog: Sendable {
         headerSecond = second
         let time = LocalTime(unixSecond: second)
         func two(_ value: Int32, _ pad: String) -> String { (value < 10 ? pad : "") + "\(value)" }
-        let priority: Int = 8 * (settings.facility ?? AccessLog.usualFacility) + AccessLog.syslogLevel
+        let priority: Int = 8 * settings.facility + AccessLog.syslogLevel
         header = Array(
           ("<\(priority)>\(LogLine.month(time.month)) \(two(time.day, " ")) "
             + "\(two(time.hour, "0")):\(two(time.minute, "0")):\(two(time.second, "0")) "
-            + (remote == nil ? "" : "\(Host.name) ") + "\(settings.tag ?? "afloat-balancer")[\(LogTarget.processID)]: ")
+            + (remote == nil ? "" : "\(Host.name) ") + "\(settings.tag)[\(LogTarget.processID)]: ")
             .utf8)
       }
       buffer.makeRoom(header.count)

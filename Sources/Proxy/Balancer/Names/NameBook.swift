@@ -75,8 +75,8 @@ struct NameBook {
       next[name] = entry
     }
     for pool in configuration.pools {
-      for case let name? in pool.servers.map(\.hostName) { use(name, Self.interval, pool.resolvers ?? []) }
-      if let discovery = pool.discovery { use(discovery.name, discovery.refresh, pool.resolvers ?? []) }
+      for case let name? in pool.servers.map(\.hostName) { use(name, Self.interval, pool.resolvers) }
+      if let discovery = pool.discovery { use(discovery.name, discovery.refresh, pool.resolvers) }
     }
     entries = next
     discovered = configuration.pools.compactMap { pool in pool.discovery.map { (pool.name, $0.name) } }

@@ -11,26 +11,32 @@ package enum BalancerProgram {
   /// Descriptors that it asks for: two for each of many connections.
   private static let wantedDescriptors: UInt64 = 1 << 20
 
-  /// Runs as a child of the agent: control socket at descriptor 3, `ProgressPage` at 4, `--user NAME` as only argument.
+  /// Runs as a child of the agent: control socket at descriptor 3, `ProgressPage` at 4, and the arguments of `ChildLaunch`.
   /// Returns the exit status.
   package static func run(arguments: [String]) -> Int32 {
     // The agent says when to stop, by a message or by its own end; a terminal's Ctrl-C is meant for the agent.
     Signals.ignoreRequestsToEnd()
-    guard arguments.count == 3, arguments[1] == "--user" else {
+    Threads.name("afloat-balancer")
+    guard let launch = ChildLaunch(commandLine: arguments) else {
       Console.error("afloat-balancer is started by `afloat agent` (with --user NAME); do not run it directly")
       return 2
     }
-    guard FileDescriptor.isOpen(3) else {
-      Console.error("afloat-balancer: the channel to the agent (descriptor 3) is missing; run `afloat agent` instead")
+    guard FileDescriptor.isOpen(3), FileDescriptor.isOpen(4) else {
+      Console.error(
+        "afloat-balancer: the channel to the agent (descriptors 3 and 4) is missing; run `afloat agent` instead")
       return 2
     }
     let control = ControlSocket(owning: FileDescriptor(owning: 3))
-    let page = ProgressPage.inherited(at: 4)
+    if let mismatch = launch.mismatch {
+      _ = try? control.send(MessageCoding.encode(BalancerReport.failed(mismatch)))
+      return 1
+    }
     NameLookup.limitTime()
     let descriptors = Privileges.raiseOpenFiles(to: wantedDescriptors)
     do {
+      let page = try ProgressPage(mapping: FileDescriptor(owning: 4))
       var warnings: [String] = []
-      if let warning = try Privileges.drop(to: arguments[2], keeping: []) { warnings.append(warning) }
+      if let warning = try Privileges.drop(to: launch.user, keeping: []) { warnings.append(warning) }
       try Privileges.forbidDumps()
       let vault = TLSVault()
       var registry = ServerRegistry(now: Clock.monotonic, seed: UInt64(bitPattern: Clock.unixNanoseconds), vault: vault)
@@ -40,7 +46,7 @@ package enum BalancerProgram {
         sockets: sockets, descriptorLimit: Int(clamping: descriptors), registry: &registry)
       if let warning { warnings.append(warning) }
       let poller = try Poller(capacity: 64)
-      for seed in seeds { try startWorker(seed, progress: ProgressPage.counter(of: seed.index, in: page)) }
+      for seed in seeds { try startWorker(seed, progress: page.counter(of: seed.index)) }
       var housekeeper = Housekeeper(
         plane, registry: registry, warnings: warnings, resolver: try NameResolver(), control: control, poller: poller)
       defer {
@@ -51,6 +57,9 @@ package enum BalancerProgram {
       return 0
     } catch let error as SystemError where error.code == SystemError.connectionReset {
       return 0  // the agent ended before it said what to do
+    } catch let error as DecodingError {
+      Console.error("afloat-balancer: cannot read the configuration (\(error)): \(ChildLaunch.remedy)")
+      return 1
     } catch {
       Console.error("afloat-balancer: \(error)")
       return 1

@@ -403,7 +403,7 @@ struct Housekeeper: ~Copyable {
         registry, unknownPools: names.unknownPools(now), now: now, warnings: warnings, rates: &rates)
       status.dns = plane.base.dns?.port == nil ? nil : sites.server?.figures
       status.hostOutages = plane.shared.nameFailures.outages(now: now)
-      status.failingServers = ejections.last.failingServers.isEmpty ? nil : ejections.last.failingServers
+      status.failingServers = ejections.last.failingServers
       status.cache = plane.cache.status(pools: plane.configuration.pools, now: now)
       status.errorFindings = ejections.last.findings
       report(.status(status))

@@ -122,9 +122,8 @@ final class NameFailures: Sendable {
   }
 
   /// See `BalancerStatus.hostOutages`.
-  func outages(now: Instant) -> [String: String]? {
+  func outages(now: Instant) -> [String: String] {
     let lost = state.withLock { $0.failures }.filter { $0.value.lostAt.map { now - $0 < Self.outageSpan } == true }
-    if lost.isEmpty { return nil }
     return Dictionary(grouping: lost.sorted { $0.key.host < $1.key.host }, by: { $0.key.pool }).mapValues { all in
       let others = all.count > 1 ? " and \(all.count - 1) more" : ""
       return "requests for the host \(all[0].key.host)\(others) fail in the TLS handshake: \(all[0].value.cause)"

@@ -62,11 +62,11 @@ final class HostWatch: AgentPart, FileWatching, ClusterReading {
     comparePasswords(with: report)
     compareRoots(with: report, isInTrial: isInTrial)
     report.tokens = tokenHash
-    report.failingServers = controls.view.balancer?.failingServers.map { all in
+    if let all = controls.view.balancer?.failingServers, !all.isEmpty {
       let first = all.keys.sorted().prefix(HostReport.maximumCount)
-      return all.filter { first.contains($0.key) }
+      report.failingServers = all.filter { first.contains($0.key) }
     }
-    report.errorFindings = controls.view.balancer?.errorFindings.map { Array($0.prefix(HostReport.maximumCount)) }
+    report.errorFindings = controls.view.balancer.map { Array($0.errorFindings.prefix(HostReport.maximumCount)) }
     if !isInTrial, place.board.configuration.cluster?.apply == true, place.board.configuration.mayHoldVIPs(node) {
       report.files = drift.withLock { $0.report(place, now: Clock.monotonic) }
       if driver.worker.restartReason == nil {

@@ -21,7 +21,7 @@ package struct WantedName: Codable, Equatable, Sendable {
 
   package init(_ name: DNSConfiguration.Name, target: DNSConfiguration.Target?) {
     self.init(name.fullName, ttlSeconds: Int(name.ttl.milliseconds / 1_000), target: target)
-    isPrimary = name.updatesPrimary == true
+    isPrimary = name.updatesPrimary
     mayBecomeCNAME = !isPrimary && name.lastResort?.host != nil
   }
 
