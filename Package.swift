@@ -212,7 +212,8 @@ let targets: [[Target]] = [
       module("APIModel", ["Primitives", "Control"]),
       tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
       tests("IntentsTests", ["Intents", "Primitives"]),
-      tests("SettingsTests", ["APIModel", "Control", "Primitives", "Settings"]),
+      tests(
+        "SettingsTests", ["APIModel", "Control", "Primitives", "Settings", .product(name: "Yams", package: "Yams")]),
       tests("ControlTests", ["Control", "Primitives"]),
     ]),
   layer(

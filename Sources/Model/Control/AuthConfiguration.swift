@@ -37,6 +37,6 @@ package struct PasswordFile: Codable, Equatable, Sendable, CustomStringConvertib
 
   var digest: UInt64 { StableHash.hash(entries) }
 
-  /// A reload reports its changes by this text, so it holds no hash.
+  /// A printed configuration must show no hash of a password.
   package var description: String { "\(path) (content \(StableHash.fold(digest)))" }
 }

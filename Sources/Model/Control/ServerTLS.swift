@@ -76,11 +76,9 @@ package struct ServerTLS: Hashable, Sendable {
   }
 }
 
-/// Messages and a reload's list of changes see only the fields.
-extension ServerTLS: Codable, CustomReflectable {
+/// Messages have only the fields.
+extension ServerTLS: Codable {
   package init(from decoder: any Decoder) throws { box = .of(try Fields(from: decoder)) }
 
   package func encode(to encoder: any Encoder) throws { try fields.encode(to: encoder) }
-
-  package var customMirror: Mirror { Mirror(reflecting: fields) }
 }

@@ -33,7 +33,13 @@ package struct ChangeScope: Equatable, Sendable {
     if services(before) != services(after) { permanent.append("services") }
     if before.cluster?.apply != after.cluster?.apply { permanent.append("cluster.apply") }
     let pools = Set((before.pools + after.pools).filter { $0.ofService != nil }.map(\.name))
-    other = before.without(vips: vips, pools: pools).changes(to: after.without(vips: vips, pools: pools))
+    let (old, new) = (before.without(vips: vips, pools: pools), after.without(vips: vips, pools: pools))
+    let listeners = (before.listeners + after.listeners).filter { pools.contains($0.pool) }
+    var ignored: [[String]] = [["cluster", "members"], ["cluster", "key"], ["cluster", "apply"], ["services"]]
+    ignored += vips.map { ["vips", $0] }
+    ignored += pools.map { ["pools", $0] }
+    ignored += listeners.map { ["listeners", $0.name] }
+    other = old.meansTheSame(as: new) ? [] : old.describeChanges(to: new, ignoring: ignored)
     voterChangeCount = voters(before).symmetricDifference(voters(after)).count
   }
 }
@@ -48,14 +54,27 @@ extension Configuration {
   fileprivate func without(vips droppedVIPs: Set<String>, pools droppedPools: Set<String>) -> Self {
     var rest = self
     rest.cluster?.members = []
+    rest.cluster?.memberInterfaces = [:]
     rest.cluster?.keyFiles = []
     rest.cluster?.apply = true
     rest.cluster?.maximumDraining = 1
     rest.services = []
     rest.vips.removeAll { droppedVIPs.contains($0.name) }
-    for index in rest.vips.indices { rest.vips[index].prefer = nil }
+    for index in rest.vips.indices {
+      rest.vips[index].prefer = nil
+      rest.vips[index].steering?.hasDirectMembers = false
+      rest.vips[index].steering?.shared = []
+    }
+    rest.dns?.detours = []
+    for index in (rest.dns?.names ?? []).indices {
+      rest.dns?.names[index].pools = []
+      rest.dns?.names[index].leader = nil
+    }
     rest.pools.removeAll { droppedPools.contains($0.name) }
     for index in rest.pools.indices {
+      // Servers by label come from the registry.
+      if rest.pools[index].labelled != nil { rest.pools[index].servers = [] }
+      rest.pools[index].labelled?.members?.removeAll()
       // One server stands for those of `members: yes`, so that their port still counts.
       let isOfMember = { (server: ServerConfiguration) in server.member?.text == server.name }
       guard let first = rest.pools[index].servers.first(where: isOfMember) else { continue }

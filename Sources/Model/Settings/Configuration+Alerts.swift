@@ -8,13 +8,6 @@ extension Configuration {
     alerts.map { "alerts to \($0.name): \($0.kinds.map(\.rawValue).joined(separator: ", "))" }
   }
 
-  func alertChanges(to next: Configuration) -> [String] {
-    alerts.filter { old in !next.alerts.contains { $0.name == old.name } }.map { "alerts: \($0.name) is removed" }
-      + next.alerts.filter { !alerts.contains($0) }.map { new in
-        "alerts: \(new.name) \(alerts.contains { $0.name == new.name } ? "changes" : "is new")"
-      }
-  }
-
   func alertFileWarnings(_ exists: (String) -> Bool) -> [String] {
     var warnings: [String] = []
     for receiver in alerts {

@@ -1,4 +1,4 @@
-// The consequences of `serve: all` and direct listeners: pools in use, limits that multiply, and lines for a list of changes.
+// The consequences of `serve: all` and direct listeners: pools in use, and limits that multiply.
 
 package import Control
 internal import Primitives
@@ -51,30 +51,5 @@ extension Configuration {
       if !limits.isEmpty { note("pool \(pool.name): queue.size", pool.queue.size) }
     }
     return lines
-  }
-
-  /// Leaves out routes. A listener that changes to or from `mode: direct` gets one line.
-  func listenerChanges(to next: Configuration) -> [String] {
-    var modes: [(name: String, change: String)] = []
-    for old in listeners where next.directListeners.contains(where: { $0.name == old.name }) {
-      modes.append((old.name, "\(old.mode.rawValue) → direct"))
-    }
-    for new in next.listeners where directListeners.contains(where: { $0.name == new.name }) {
-      modes.append((new.name, "direct → \(new.mode.rawValue)"))
-    }
-    let converted = Set(modes.map(\.name))
-    func proxies(_ one: Configuration) -> [(name: String, value: ListenerConfiguration)] {
-      one.listeners.filter { !converted.contains($0.name) }.map { listener in
-        var listener = listener
-        listener.routes = []
-        return (listener.name, listener)
-      }
-    }
-    func direct(_ one: Configuration) -> [(name: String, value: DirectListener)] {
-      one.directListeners.filter { !converted.contains($0.name) }.map { ($0.name, $0) }
-    }
-    return Changes.named("listener", proxies(self), proxies(next))
-      + Changes.named("listener", direct(self), direct(next))
-      + modes.map { "listener \($0.name): mode \($0.change)" }
   }
 }

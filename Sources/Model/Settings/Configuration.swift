@@ -53,6 +53,9 @@ package struct Configuration: Equatable, Sendable {
     package var path: String
     package var position: Position
     package var description: String { path }
+
+    /// A file that has only moved in the text is the same.
+    package static func == (left: KeyFile, right: KeyFile) -> Bool { left.path == right.path }
   }
 
   /// A script that checks the servers of a pool, and where the file says so.
@@ -118,6 +121,10 @@ package struct Configuration: Equatable, Sendable {
   var defaultLeases: Set<String> = []
   /// This machine's `Bond.longestSilence`. The default detection time and the default leases outlast it.
   package var bondSilence: TimeSpan = .zero
+  /// The names of the routes with `exempt: yes`.
+  var exemptRoutes: Set<String> = []
+  /// The file, for the words of a later change.
+  var bytes: [UInt8] = []
   /// Hash of the file's bytes.
   package var digest: UInt64
   /// What is allowed and probably not meant: `pool "old" is not used by any listener`.
@@ -171,6 +178,7 @@ package struct Configuration: Equatable, Sendable {
       throw SettingsError(file: file, problems: [error])
     }
     var configuration = Configuration(digest: StableHash.hash(bytes))
+    configuration.bytes = bytes
     let outcome = configuration.read(text, file, networks)
     guard outcome.problems.isEmpty else {
       let problems = TypingFaults.explain(outcome, of: text) { other in

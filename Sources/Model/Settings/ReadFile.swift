@@ -85,6 +85,7 @@ extension Reader {
     checkGroups(fields["vips"], &configuration)
     configuration.locatePorts()
     requireBalancer(fields["vips"], &configuration)
+    configuration.exemptRoutes = references.exemptRoutes
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions
     configuration.passwordPositions = passwordPositions

@@ -111,9 +111,11 @@ import Testing
       try load(nil, text(routes, keys), mustStart: true).listeners[0].lockingRoutes(without: ["/e/list"]).routes
     }
     let (plain, proxied) = try (locked(""), locked("forwarded: {trust: file:list, client: x-forwarded-for}"))
-    #expect(plain.map(\.conditions) == [["path /a"], ["source 192.0.2.0/24"]])
+    let written = try parse(text("{match: {path: /a}, pool: app}, {match: {source: 192.0.2.0/24}, pool: app}"))
+    #expect(plain.map(\.match) == written.listeners[0].routes.map(\.match))
+    #expect(plain.map(\.exception.isEmpty) == [true, true])
     #expect(plain.map(\.shares.isEmpty) == [true, false])
-    #expect(proxied[1].conditions == [] && proxied[1].shares.isEmpty)
+    #expect(proxied[1].match.isEmpty && proxied[1].exception.isEmpty && proxied[1].shares.isEmpty)
   }
 
   @Test func `the warnings know that a list is a condition`() throws {

@@ -24,7 +24,7 @@ import Testing
     let text =
       web + "alerts: [{webhook: 'https://u:SECRET@h.example/a,SECRET'}]\n# webhook: http://old.example/SECRET\n"
     let file = try parse(text)
-    #expect(try parse(web).changes(to: file) == ["alerts: h.example is new"])
+    #expect(try parse(web).changes(to: file) == ["alerts[0] is new: {webhook: …}"])
     #expect(!"\(file) \(file.alertSummary) \(FileText.shownWithoutSecrets(Array(text.utf8)))".contains("SECRET"))
   }
 

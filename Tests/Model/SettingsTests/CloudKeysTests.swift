@@ -26,8 +26,9 @@ import Testing
   @Test func `changes are listed, and the token travels as a secret`() throws {
     let text = cluster + "cloud:\n  provider: hetzner\n  token: file:/etc/t\n"
     let file = try parse(text)
-    #expect(try parse(cluster).changes(to: file) == ["cloud is new"])
-    #expect(try file.changes(to: parse(text + "  ids: {n1: 7}\n")) == ["cloud: ids.n1 none → 7"])
+    #expect(
+      try parse(cluster).changes(to: file) == ["cloud.provider is new: hetzner", "cloud.token is new: file:/etc/t"])
+    #expect(try file.changes(to: parse(text + "  ids: {n1: 7}\n")) == ["cloud.ids.n1 is new: 7"])
     #expect(file.namedFiles(in: Array(text.utf8), file: "afloat.yaml").secrets.contains("/etc/t"))
   }
 }

@@ -75,7 +75,9 @@ import Testing
     let joined = try scope("{n1:", "{n0: 192.0.2.10, n1:")
     #expect(joined.permanent == ["members"] && joined.other.isEmpty && joined.voterChangeCount == 1)
     #expect(try scope("8080", "8081").permanent.isEmpty)
-    #expect(try !scope("8080", "8081").other.isEmpty)
+    #expect(try scope("8080", "8081").other == ["pools.app.servers.port: 8080 → 8081"])
+    let both = try parse(before.replacing("{n1:", with: "{n0: 192.0.2.10, n1:").replacing("8080", with: "8081"))
+    #expect(try ChangeScope(from: parse(before), to: both, keysDiffer: false).other == scope("8080", "8081").other)
     #expect(try !scope("*:80", "*:81").other.isEmpty)
   }
 

@@ -31,6 +31,6 @@ private func file(_ options: [String]) -> String {
 
   @Test func `is named in a reload`() throws {
     let order: String = "prefer: [n1, n2, n3]"
-    #expect(try parse(file([order])).changes(to: parse(file(["group: g, \(order)"]))) == ["VIP v0: group none → g"])
+    #expect(try parse(file([order])).changes(to: parse(file(["group: g, \(order)"]))) == ["vips.v0.group is new: g"])
   }
 }

@@ -115,13 +115,15 @@ struct SteeringKeysTests {
   }
 
   @Test func `changes name the keys of the file`() throws {
-    #expect(try parse(cluster + vips() + web).changes(to: parse(servingAll)) == ["VIP v: serve holder → all"])
+    #expect(try parse(cluster + vips() + web).changes(to: parse(servingAll)) == ["vips.v.serve is new: all"])
     let before = try parse(direct(pool: "check: tcp"))
     #expect(
       try before.changes(to: parse(direct(bind: udp, listener: "session: none", pool: "check: tcp"))) == [
-        "listener d: bind [192.0.2.100:53] → [192.0.2.100:53/udp]", "listener d: session 1m → none",
+        "listeners.d.bind: 192.0.2.100:53 → 192.0.2.100:53/udp", "listeners.d.session is new: none",
       ])
     #expect(
-      try before.changes(to: parse(direct().replacing("direct", with: "tcp"))) == ["listener d: mode direct → tcp"])
+      try before.changes(to: parse(direct(pool: "check: tcp").replacing("direct", with: "tcp"))) == [
+        "listeners.d.mode: direct → tcp"
+      ])
   }
 }

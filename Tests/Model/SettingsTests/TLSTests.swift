@@ -68,15 +68,17 @@ private func pool(_ keys: String) -> String { file("bind: '*:80'", pool: keys) }
   @Test func `a reload names changes by the keys of the file`() throws {
     func changes(_ before: String, _ after: String) throws -> [String] { try parse(before).changes(to: parse(after)) }
     let plain = https("certificates: /c")
-    #expect(try changes(file("bind: ['*:80', '*:443']"), plain) == ["listener web: tls no → yes"])
-    #expect(try changes(plain, https("certificates: /c, hsts: 365d")) == ["listener web: tls.hsts no → 365d"])
+    #expect(try changes(file("bind: ['*:80', '*:443']"), plain) == ["listeners.web.tls.certificates is new: /c"])
+    #expect(try changes(plain, https("certificates: /c, hsts: 365d")) == ["listeners.web.tls.hsts is new: 365d"])
     #expect(
-      try changes(acme("names: a.org"), acme("names: [a.org, b.org]")) == ["listener web: tls.acme.names: b.org is new"]
+      try changes(acme("names: a.org"), acme("names: [a.org, b.org]")) == [
+        "listeners.web.tls.acme.names: a.org → [a.org, b.org]"
+      ]
     )
     let servers = "servers: {dns: app.example, port: 1}"
     #expect(
       try changes(pool("\(servers), tls: yes"), pool("\(servers), tls: {verify: no}, check: tls"))
-        == ["pool app: tls.verify yes → no", "pool app: check.tls same as the server → yes"])
+        == ["pools.app.tls is no longer yes", "pools.app.tls.verify is new: no", "pools.app.check is new: tls"])
   }
 
   @Test(arguments: [

@@ -28,10 +28,10 @@ import Testing
 
   @Test("what can mean only one thing means it", arguments: harmless.indices)
   func readsHarmless(_ index: Int) throws {
-    var read = try Configuration.parse(Self.harmless[index].1, file: "afloat.yaml")
+    let read = try Configuration.parse(Self.harmless[index].1, file: "afloat.yaml")
     let wanted = try parse(Self.commented)
-    read.digest = wanted.digest
-    #expect(read == wanted, "\(Self.harmless[index].0)")
+    #expect(read.changes(to: wanted) == [] && read.warnings == wanted.warnings, "\(Self.harmless[index].0)")
+    #expect(read.cluster?.keyFiles.map(\.position) == wanted.cluster?.keyFiles.map(\.position))
   }
 
   @Test("an accepted file is shown as it was written") func shows() {

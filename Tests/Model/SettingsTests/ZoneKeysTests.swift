@@ -61,8 +61,8 @@ import Testing
       file("max_draining: {app: 3, db: 2, core: 2}\n  zone_port: 7100", servers: "{members: {label: web}, port: 81}"))
     #expect(
       before.changes(to: after) == [
-        "cluster: max_draining 1 → 2", "cluster: zone_port 7077 → 7100", "cluster: max_draining.app 10% → 3",
-        "pool app: servers.members.label app → web", "pool app: servers.port 8080 → 81",
+        "cluster.max_draining.app: 10% → 3", "cluster.max_draining.core is new: 2", "cluster.zone_port is new: 7100",
+        "pools.app.servers.members.label: app → web", "pools.app.servers.port: 8080 → 81",
       ])
   }
 }

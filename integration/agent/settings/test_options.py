@@ -56,7 +56,7 @@ def test_reuse_never_holds_from_the_reload_on(lone):
     site = lone(mirror, pool="reuse: safe")
     wire = site.dial()
     seen(site, wire=wire), seen(site, wire=wire)
-    assert "reuse safe → never" in change(site, "safe", "never").stdout
+    assert "pools.app.reuse: safe → never" in change(site, "safe", "never").stdout
     seen(site, wire=wire), seen(site, wire=wire)
     assert len(site.servers[0].wires) == 3
 

@@ -74,7 +74,7 @@ def test_a_reload_changes_the_level_and_the_form_of_the_log(pool):
     def reload(log):
         pool.agent.write(f"{pool.text()}log: {{{log}}}\n")
         done = pool.agent.afloat("reload")
-        assert done.returncode == 0 and "log: level" in done.stdout, done.stdout + done.stderr
+        assert done.returncode == 0 and "log.level" in done.stdout, done.stdout + done.stderr
 
     reload("level: warning")
     assert not lines(), "already the reload itself is not worth a warning"
@@ -88,15 +88,15 @@ def test_a_reload_shows_and_applies_what_changed(pool):
     keep = [other for other in pool.states() if other != name]
     pool.write(names=keep)
     done = pool.agent.afloat("reload", "--check")
-    assert done.returncode == 0 and f"pool app: server {name} is removed" in done.stdout
+    assert done.returncode == 0 and f"pools.app.servers.{name} is removed" in done.stdout
     assert len(pool.states()) == 2, "a check changes nothing"
     with Traffic(pool.lan.client, pool.lan.nodes[0].address, rate=1000) as traffic:
         time.sleep(0.2)
         done = pool.agent.afloat("reload")
-        assert done.returncode == 0 and f"pool app: server {name} is removed" in done.stdout, done.stderr
+        assert done.returncode == 0 and f"pools.app.servers.{name} is removed" in done.stdout, done.stderr
         time.sleep(0.2)
         pool.write()
-        assert f"pool app: server {name} is new" in pool.agent.afloat("reload").stdout
+        assert f"pools.app.servers.{name} is new" in pool.agent.afloat("reload").stdout
         wait_until(lambda: pool.states().get(name) == "up", 10, "the server to be back")
         time.sleep(0.2)
         seen = traffic.lap()
@@ -208,7 +208,7 @@ def test_accepted_configurations_are_kept_compared_and_brought_back(pool):
     assert pool.agent.afloat("reload").returncode == 0
     assert len(pool.agent.query("config", "list")) == 2, "the same file again is not another one"
     done = pool.agent.afloat("config", "rollback")
-    assert done.returncode == 0 and f"server {names[1]} is new" in done.stdout, done.stderr
+    assert done.returncode == 0 and f"servers.{names[1]} is new" in done.stdout, done.stderr
     with open(pool.agent.configuration, encoding="utf-8") as file:
         assert file.read() == before
     wait_until(lambda: list(pool.states()) == names, 5, "both servers")
@@ -244,7 +244,7 @@ def test_nodes_are_reloaded_one_after_another_and_no_vip_moves(stage):
         for agent in cluster.agents:
             agent.write(changed)
             done = agent.afloat("reload")
-            assert done.returncode == 0 and "VIP more is new" in done.stdout, done.stderr
+            assert done.returncode == 0 and "vips.more is new" in done.stdout, done.stderr
             time.sleep(0.3)
         wait_until(lambda: all(agent.holder("more") for agent in cluster.agents), 10, "a holder of the new VIP")
         wait_until(lambda: len({member["configuration"] for member in cluster.agents[0].query("members")}) == 1, 5,
@@ -269,7 +269,7 @@ def test_a_vips_address_changes_where_it_is_held(stage):
         text = file.read().replace(f"[{cluster.vip}/24]", f"[{cluster.vip}/24, 192.0.2.102/24]")
     for agent in cluster.agents:
         agent.write(text)
-        assert "VIP web: addresses" in agent.afloat("reload").stdout
+        assert "vips.web.addresses" in agent.afloat("reload").stdout
     wait_until(lambda: "192.0.2.102" in holder.host.addresses(), 5, "the second address")
     assert cluster.holder() is holder
     # The guardian knows of it: it goes when the elector dies.
@@ -290,7 +290,7 @@ def test_a_reload_that_overlaps_the_holders_accepts_its_new_address(stage):
         # The holder ends its probes of the address while the standby still sends its own.
         time.sleep(0.4)
         for done in (standby.afloat("reload"), first.result()):
-            assert "VIP web: addresses" in done.stdout, done.stderr
+            assert "vips.web.addresses" in done.stdout, done.stderr
 
 
 def test_weights_and_switches_are_on_every_node_and_kept_over_a_restart(stage):

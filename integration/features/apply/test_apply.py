@@ -27,7 +27,7 @@ def test_a_good_file_and_a_new_key_fail_no_request(members):
     with cluster.traffic() as load:
         cluster.file("n2").write_text(text)
         printed = succeeded(cluster["n2"].afloat("apply", "--watch", "1s"))
-        assert "+   safe:" in printed and "listener safe is new" in printed and "version 1 is applied on n1, n2, n3" in printed
+        assert "+   safe:" in printed and "listeners.safe is new" in printed and "version 1 is applied on n1, n2, n3" in printed
         assert cluster.have(text)
         assert cluster.file("n3", "certs/site.key").stat().st_mode == cluster.file("n2", "certs/site.key").stat().st_mode
         assert cluster.lan.client.run("curl", "-sk", "https://192.0.2.100/").stdout in ("b1\n", "b2\n")

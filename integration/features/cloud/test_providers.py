@@ -144,7 +144,7 @@ def test_ids_name_a_machine_that_its_address_does_not(single, provider, identity
     assert cloud.writes() == []
     cloud.machines[STRANGER] = cloud.machines["n1"]
     agent.write(cluster.configuration() + f"  ids: {{n1: {identity}}}\n")
-    assert "cloud: ids.n1" in agent.afloat("reload").stdout
+    assert "cloud.ids.n1" in agent.afloat("reload").stdout
     wait_for_confirmation(agent)
     assert cloud.target() == "n1"
 

@@ -160,7 +160,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     }
     let who = terms.by.map { ", asked by \($0)" } ?? ""
     let what =
-      answer.changes.isEmpty ? "nothing changes" : answer.changes.map(Self.withoutMatchedValues).joined(separator: "; ")
+      answer.changes.isEmpty ? "nothing changes" : answer.changes.joined(separator: "; ")
     events.record("reloaded", subject: plan.node.text, cause: String((what + who).prefix(2_000)))
     if let complaint {
       events.record("warning", subject: plan.node.text, cause: complaint.description, level: .warning)
@@ -168,16 +168,6 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     }
     answer.applied = true
     return .taken(answer)
-  }
-
-  /// A route without a name is described by its conditions. Those may hold secrets, and a read-only token reads the events.
-  private static func withoutMatchedValues(_ change: String) -> String {
-    let words = change.split(separator: " ")
-    let conditions = words.drop { $0 != "for" }
-    guard
-      let last = conditions.firstIndex(where: { word in ["header", "cookie", "query"].contains { word.hasPrefix($0) } })
-    else { return change }
-    return words[...last].joined(separator: " ") + " …"
   }
 
   /// Throws `Refusal` with every error of the file. The result's refusal names everything that needs a restart.

@@ -71,7 +71,7 @@ extension ApplyOrders {
       let candidate = try draft(text, bundle)
       let hasOtherFiles =
         !candidate.removed.isEmpty || candidate.files.contains { installed?.files[$0.key] != $0.value }
-      if try hasOtherFiles || !present.changes(to: try parse(candidate.main.bytes)).isEmpty {
+      if try hasOtherFiles || !present.meansTheSame(as: try parse(candidate.main.bytes)) {
         return try await submitRollback(candidate, agent)
       }
       // Going further back would undo a change that the operator does not mean.
@@ -119,7 +119,7 @@ extension ApplyOrders {
   private func keepCertificates(in draft: inout Draft, running: [UInt8], installed: Bundle?, always: Bool) {
     let differing = draft.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes }
     let replaced = differing.filter { $0.value.isPEM && installed?.files[$0.key] != nil }.keys
-    let isSameText = (try? parse(running).changes(to: parse(draft.main.bytes)).isEmpty) == true
+    let isSameText = (try? parse(running).meansTheSame(as: parse(draft.main.bytes))) == true
     let added = draft.removed.filter { installed?.files[$0]?.isPEM == true }
     guard !replaced.isEmpty || !added.isEmpty,
       always || !isSameText || !differing.values.allSatisfy(\.isPEM) || added != draft.removed
