@@ -30,7 +30,7 @@ pools:
       on: [connect, reused_connection, lost_connection, timeout, {status: [502, 503]}]
       methods: idempotent              # GET, HEAD, OPTIONS, TRACE, PUT, DELETE; other methods are never sent twice
       budget: 20%                      # retries as a share of the pool's requests
-    passive: {failures: 5, within: 10s, eject: 30s, at_most: 50%, require_proof: yes}    # ejects failing servers; or none
+    passive: {failures: 5, within: 10s, eject: 30s, at_most: 50%, require_proof: yes, path: /}    # ejects failing servers; or none
     when_all_down: {pool: sorry}
   cache:
     balance: {hash: uri}               # or source, {header: NAME}, {cookie: NAME}; adding a server moves few keys

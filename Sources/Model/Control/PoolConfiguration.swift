@@ -181,6 +181,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
     package var eject = TimeSpan.seconds(30)
     package var atMostPercent = 50
     package var requireProof: Bool = true
+    /// The target of control requests.
+    package var path: String = "/"
     package init() {}
   }
   /// Requests that wait while every server has reached `maximumConnections`.

@@ -80,7 +80,7 @@ extension Reader {
   func passive(_ field: Field) -> PoolConfiguration.Passive? {
     if let word = field.text, ["none", "no", "off"].contains(word.lowercased()) { return nil }
     var passive = PoolConfiguration.Passive()
-    let keys = Keys(["failures", "within", "eject", "at_most", "require_proof"])
+    let keys = Keys(["failures", "within", "eject", "at_most", "require_proof", "path"])
     guard let fields = self.fields(field, keys, shape: "{failures: 5, within: 10s, eject: 30s, at_most: 50%}, or none")
     else {
       return passive
@@ -91,6 +91,7 @@ extension Reader {
     if let span = duration(fields["eject"], range, example: "30s") { passive.eject = span }
     if let share = percent(fields["at_most"]) { passive.atMostPercent = share }
     passive.requireProof = flag(fields["require_proof"]) ?? passive.requireProof
+    passive.path = fields["path"].flatMap { checkPath($0) } ?? passive.path
     return passive
   }
 }

@@ -26,6 +26,9 @@ package struct EjectionGroup: Sendable {
     package var failsToConnect: Bool = false
     /// Its ejection lasts at least as long as this.
     package var proof: ServerComparison.Proof?
+    package var isBackup: Bool = false
+    /// See `PoolJudge.Counts`.
+    var failsMost: Bool = false
 
     package init(identity: UInt64, role: Role, weight: Int, settings: PassiveSettings?, sample: ResponseSample) {
       (self.identity, self.role, self.weight, self.settings, self.sample) = (identity, role, weight, settings, sample)
@@ -68,6 +71,14 @@ package struct EjectionGroup: Sendable {
     let cause: Cause
     /// Otherwise several clients suffer, but the peers have not shown that they do better.
     let isProven: Bool
+
+    var failsMost: Bool {
+      switch cause {
+      case .streak: true
+      case .share(let own, _): own.isMajority
+      case .connections, .comparison: member.failsMost
+      }
+    }
   }
 
   /// A member whose requests differ from its peers' must fail at least this share of them.
@@ -200,6 +211,7 @@ package struct EjectionGroup: Sendable {
       $0 + ($1.role == .ejected || $1.hasClients && isEjected($1.identity) ? $1.weight : 0)
     }
     var workingCount: Int = members.count(where: works)
+    let backupCount: Int = members.count { $0.isBackup && works($0) }
     // One client's retries do not make a member busy.
     let busy: [UInt64] = members.filter { works($0) && streaks[$0.identity]?.recentClients.nonzeroBitCount ?? 0 > 1 }
       .map(\.identity)
@@ -215,6 +227,8 @@ package struct EjectionGroup: Sendable {
       var finding: Finding = Finding(
         state: .spared, until: now + window, cause: cause, ejectionCount: findings[member.identity]?.ejectionCount ?? 0)
       let peerCount: Int = workingCount - (works(member) ? 1 : 0)
+      // A backup may only show a maintenance page, which is worse than a server that serves most requests.
+      if !member.isBackup, peerCount > 0, peerCount <= backupCount, !suspect.failsMost { continue }
       let fits: Bool = (ejectedWeight + member.weight) * 100 <= totalWeight * settings.atMostPercent
       if fits && peerCount > 0 || isReplaceable && cause == .connections && settings.atMostPercent > 0 {
         (ejectedWeight, workingCount) = (ejectedWeight + member.weight, peerCount)

@@ -17,12 +17,17 @@ package struct PoolJudge: Sendable {
     package var requests: Int = 0
     package var failures: Int = 0
     package var failedClients: UInt64 = 0
+    package var failedConnections: Int = 0
     /// Their clients have left after waiting, as they also do in long polls.
     package var abandoned: Int = 0
     package var abandoningClients: UInt64 = 0
     /// See `Silence`.
     package var isSilent: Bool = false
     package var isLongSilent: Bool = false
+    /// As `isSilent`, but also in a round without new requests.
+    package var servesNone: Bool = false
+    /// The result of `FailureSurplus`.
+    package var failsMost: Bool = false
 
     package init() {}
 
@@ -48,6 +53,8 @@ package struct PoolJudge: Sendable {
       if !comparisons.isEmpty, let proof = comparisons[member.identity]?.proof, proof.outdoneBy == .peer {
         member.proof = proof
       }
+      // A hang fails its requests too late for `FailureSurplus`. A few errors in a row also serve nobody, but may be chance.
+      member.failsMost = server.counts.failsMost || server.counts.servesNone && member.proof?.isSilent == true
       return member
     }
     group.judge(members, window: window, now: now)
@@ -72,6 +79,7 @@ package struct PoolJudge: Sendable {
         counts.failures + counts.abandoned, counts.failedClients | counts.abandoningClients
       )
       (traffic.hasSuccess, traffic.isSilent) = (member.sample.passed != 0, counts.isSilent)
+      traffic.failsMost = counts.failsMost || counts.servesNone && comparison.isSilent
       traffic.servedClients = group.servedClients(of: member.identity) | member.sample.passed
       comparison.observe(traffic, settings: settings, now: now)
       if !comparison.isIdle(now: now) { comparisons[member.identity] = comparison }

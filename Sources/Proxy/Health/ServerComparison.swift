@@ -14,6 +14,7 @@ package struct ServerComparison: Sendable {
     package var hasSuccess: Bool = false
     /// See `Silence`.
     package var isSilent: Bool = false
+    package var failsMost: Bool = false
 
     package init() {}
   }
@@ -67,10 +68,12 @@ package struct ServerComparison: Sendable {
   private var outcome: Proof?
   /// Live traffic has had `passive.failures` failed or unanswered requests.
   private var hasEnough: Bool = false
+  private var failsMost: Bool = false
   /// The suspect's latest control request got no response.
   package private(set) var isSilent: Bool = false
-  /// The driver chooses among several peers by it, so a second broken server cannot shield the first.
-  package private(set) var refutationCount: Int = 0
+  /// The driver chooses among several peers by it, so a second broken server or a full one cannot shield the first.
+  package var turn: Int { refutationCount + postponementCount }
+  private var (refutationCount, postponementCount): (Int, Int) = (0, 0)
   private var run: Run?
   private var request: ControlRequest?
   private var (failures, failedClients): (Int, UInt64) = (0, 0)
@@ -99,17 +102,16 @@ package struct ServerComparison: Sendable {
     // A page that only one visitor finds broken is no reason to move all the others.
     let others: Int = (traffic.servedClients & ~failedClients).nonzeroBitCount
     let needed: Int = max(1, settings.failures - Self.headStart)
-    // A proof that has waited for the last failures is repeated at once.
-    if !hasEnough, failures >= settings.failures || traffic.isSilent {
-      hasEnough = true
-      if outcome != nil { earliest = now }
-    }
+    // A proof that has waited for the last failures, or for their majority, is repeated at once.
+    let isEnough: Bool = hasEnough || failures >= settings.failures || traffic.isSilent
+    if outcome != nil, isEnough && !hasEnough || traffic.failsMost && !failsMost { earliest = now }
+    (hasEnough, failsMost) = (isEnough, traffic.failsMost)
     isSuspected = failures >= needed && failedClients.nonzeroBitCount >= min(others, ResponseSample.severalClients)
     isSuspectedOfSilence = traffic.isSilent
     if traffic.hasSuccess, run?.endsWithSuccess == true { refute(now) }
   }
 
-  /// The next control request, if one is due. `handle` must follow. `peers` are the kinds of working peers that exist.
+  /// The next control request, if one is due. `handle` or `postpone` must follow. `peers` are the kinds of working peers that exist.
   package mutating func nextProbe(peers: @autoclosure () -> [Target], responseTimeout: TimeSpan, now: Instant) -> Probe?
   {
     if run == nil {
@@ -147,6 +149,12 @@ package struct ServerComparison: Sendable {
     guard outcome?.outdoneBy == peer || run.score >= doubt?.score ?? Self.leastScore else { return }
     (outcome, request, self.run) = (Proof(outdoneBy: peer, isSilent: own == .silent, time: now), run.request, nil)
     earliest = now + min(settings.eject / 4, Self.longestRenewal)
+  }
+
+  /// The request's server is full. The suspect gets its turn again, so it can recover beside a peer that stays full.
+  package mutating func postpone() {
+    run?.ofSuspect = nil
+    postponementCount += 1
   }
 
   /// This node could not make the request, or the peer has gone.

@@ -23,7 +23,7 @@ package struct Silence: Sendable {
     let span: TimeSpan = now - (began ?? now)
     began = began ?? now
     counts.isLongSilent = span >= Self.long
-    counts.isSilent =
-      counts.requests > 0 && span >= Self.short && settings.map { requests &- before >= $0.failures } == true
+    guard span >= Self.short, let settings, requests &- before >= settings.failures else { return }
+    (counts.isSilent, counts.servesNone) = (counts.requests > 0, true)
   }
 }

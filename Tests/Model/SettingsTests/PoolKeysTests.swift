@@ -70,6 +70,11 @@ import Testing
     #expect(warnings.count { $0.hasSuffix("(add `protocol: h2` to the pool)") } == count)
   }
 
+  @Test func `control requests ask for the start page, or for a path that the operator names`() throws {
+    #expect(try pool("passive: {}").passive?.path == "/" && pool("passive: {path: /a?b}").passive?.path == "/a?b")
+    #expect(throws: SettingsError.self) { try pool("passive: {path: status}") }
+  }
+
   @Test("backups keep their connections unless on_failback says otherwise") func failback() throws {
     #expect(try pool("on_failback: reset").onFailback == .reset)
     #expect(try pool("on_failback: finish") == parse(web).pools[0] && parse(web).pools[0].onFailback == .finish)

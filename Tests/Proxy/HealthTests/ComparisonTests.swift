@@ -1,4 +1,4 @@
-// The comparison of a server with its peers, and the requests that it may repeat.
+// The comparison of a server with its peers.
 
 import Health
 import Primitives
@@ -35,6 +35,25 @@ private struct Bench {
     #expect(bench.round { _ in .served } == 1 && bench.comparison.proof == nil)
   }
 
+  @Test func `keeps its proof beside a full peer, and still notices a recovery`() {
+    var bench = Bench()
+    bench.round { $0 == .suspect ? .failed : .served }
+    let now = bench.now + .seconds(5)
+    func next() -> ServerComparison.Target? {
+      bench.comparison.nextProbe(peers: [.peer], responseTimeout: .seconds(60), now: now)?.target
+    }
+    for turn in 1...3 {
+      #expect(next() == .suspect)
+      bench.comparison.handle(.failed, settings: PassiveSettings(), now: now)
+      #expect(next() == .peer)
+      bench.comparison.postpone()
+      #expect(bench.comparison.proof != nil && bench.comparison.turn == turn)
+    }
+    #expect(next() == .suspect)
+    bench.comparison.handle(.served, settings: PassiveSettings(), now: now)
+    #expect(bench.comparison.proof == nil)
+  }
+
   @Test func `proves a hang by two pairs, unless the peer is slow too`() {
     var bench = Bench()
     #expect(bench.round { _ in .silent } == 2 && bench.comparison.proof == nil && bench.comparison.isSilent)
@@ -66,19 +85,11 @@ private struct Bench {
     #expect(mistaken <= 2)
   }
 
-  @Test(arguments: [
-    ("GET /a?b=c", true, "GET /a?b=c"), ("HEAD /a", true, "HEAD /a"), ("GET /a", false, "GET /"),
-    ("POST /a", true, "GET /"),
-    ("PUT /a", true, "GET /"), ("DELETE /a", true, "GET /"), ("GET http://other/a", true, "GET /"),
-    ("GET /\u{e9}", true, "GET /"),
-    ("GET /" + String(repeating: "a", count: 2_048), true, "GET /"),
-  ])
-  func `repeats only a safe request`(line: String, isRepeatable: Bool, expected: String) {
+  @Test func `takes only the website from a client's request`() {
     let head =
-      "\(line) HTTP/1.1\r\nCookie: a=b\r\nhOst: shop.example\r\nX-Forwarded-Proto: https\r\n\r\nHost: body.example\r\n"
-    let request = ControlRequest(head: Array(head.utf8), isRepeatable: isRepeatable)
-    #expect("\(request.method) \(request.target)" == expected)
+      "GET /a?b=c HTTP/1.1\r\nCookie: a=b\r\nhOst: shop.example\r\nX-Forwarded-Proto: https\r\n\r\nHost: body.example\r\n"
+    let request = ControlRequest(head: Array(head.utf8))
     #expect(request.host == "shop.example" && request.forwardedProto == "https")
-    #expect(request.peerStatuses.contains { $0.contains(404) } == (request.target == "/"))
+    #expect(request == ControlRequest(head: Array(head.replacing("GET /a?b=c", with: "HEAD /").utf8)))
   }
 }

@@ -34,6 +34,14 @@ private func run<Balancer>(_ cell: Cell, _ balancer: Balancer) -> SimulatedSite<
     }
   }
 
+  /// A run of bad luck at the start of the trouble cannot be told from a breakdown. That hits 2% of the 48 cells.
+  @Test(arguments: [Cell.Trouble.buggyPage, .buggyStartPage])
+  func `one page's bug hardly ever hands the clients to a backup`(trouble: Cell.Trouble) {
+    let cells = Cell.all(trouble).filter { $0.pool == .backup }
+    let ejected = cells.filter { run($0, SimulatedAfloat($0.pool)).hasEjected }
+    #expect(ejected.count <= 3, "\(ejected)")
+  }
+
   @Test(arguments: [Cell.Trouble.sessions, .allHang], [true, false])
   func `the status is not OK where nothing can be proven`(trouble: Cell.Trouble, isPatient: Bool) {
     for pool in Cell.Pool.allCases {

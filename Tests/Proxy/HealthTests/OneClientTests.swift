@@ -59,9 +59,11 @@ private struct Farm {
 
   private mutating func judge() {
     let now = Instant(nanoseconds: Int64(step) * 50_000_000)
-    let members = samples.indices.map {
-      EjectionGroup.Member(
-        identity: UInt64($0), role: .serving, weight: 1, settings: PassiveSettings(), sample: samples[$0])
+    let members = samples.indices.map { server in
+      var member = EjectionGroup.Member(
+        identity: UInt64(server), role: .serving, weight: 1, settings: PassiveSettings(), sample: samples[server])
+      member.isBackup = backups.contains(server)
+      return member
     }
     pool.judge(zip(members, counts).map(PoolJudge.Server.init), window: .seconds(10), now: now)
     for server in samples.indices { compare(server, now: now) }
@@ -79,7 +81,7 @@ private struct Farm {
     let peers = samples.indices.filter { $0 != server && !group.isEjected(UInt64($0)) }
     while let probe = comparison.nextProbe(peers: peers.isEmpty ? [] : [.peer], responseTimeout: .seconds(60), now: now)
     {
-      let asked = probe.target == .suspect ? server : peers[comparison.refutationCount % peers.count]
+      let asked = probe.target == .suspect ? server : peers[comparison.turn % peers.count]
       comparison.handle(
         random.chance(errorRates[asked], in: 100) ? .failed : .served, settings: PassiveSettings(), now: now)
     }

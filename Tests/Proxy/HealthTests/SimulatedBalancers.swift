@@ -25,7 +25,7 @@ struct SimulatedAfloat: SimulatedBalancer {
     var sampledRounds = 0
     var counts = PoolJudge.Counts()
     var requests: UInt64 = 0
-    var silence = Silence()
+    var (silence, surplus) = (Silence(), FailureSurplus())
     var (isOut, isUnresponsive) = (false, false)
     var probe: (end: Int, result: ServerComparison.Result)?
   }
@@ -62,7 +62,7 @@ struct SimulatedAfloat: SimulatedBalancer {
       servers[server].failed = servers[server].failed & ~bit | (kind == .good ? 0 : bit)
     }
     if kind == .good { return }
-    if servers[server].counts.failures == 0 { offer(kind == .none ? .control : page, at: server, now) }
+    if servers[server].counts.failures == 0 { offer(at: server, now) }
     servers[server].counts.failures += 1
     servers[server].counts.failedClients |= bit
     isHurried = true
@@ -72,7 +72,7 @@ struct SimulatedAfloat: SimulatedBalancer {
     if servers[server].isUnresponsive {
       return ended(.none, of: .control, at: server, address: address, isGone: false, now: now)
     }
-    if servers[server].counts.abandoned == 0 { offer(.control, at: server, now) }
+    if servers[server].counts.abandoned == 0 { offer(at: server, now) }
     servers[server].counts.abandoned += 1
     servers[server].counts.abandoningClients |= 1 << UInt64(address)
   }
@@ -93,11 +93,9 @@ struct SimulatedAfloat: SimulatedBalancer {
   private static func instant(_ time: Int) -> Instant { Instant(nanoseconds: Int64(time) * 1_000_000) }
   private func pool(of server: Int) -> Int { kind == .canary ? server : 0 }
 
-  /// The provoked error comes from a cookie, which a control request lacks.
-  private mutating func offer(_ page: Page, at server: Int, _ now: Int) {
-    let head = "GET \(page == .broken ? "/broken" : page == .file ? "/file" : "/") HTTP/1.1\r\n\r\n"
+  private mutating func offer(at server: Int, _ now: Int) {
     pools[pool(of: server)].comparisons[UInt64(server), default: ServerComparison(now: Self.instant(now))]
-      .offer(ControlRequest(head: Array(head.utf8), isRepeatable: true))
+      .offer(ControlRequest())
     isDue = true
   }
 
@@ -114,10 +112,8 @@ struct SimulatedAfloat: SimulatedBalancer {
       if servers[server].probe == nil,
         let probe = comparison.nextProbe(peers: peers, responseTimeout: .seconds(10), now: now)
       {
-        let page: Page =
-          probe.request.target == "/broken" ? .broken : probe.request.target == "/file" ? .file : .control
         let (response, limit) = (
-          respond(probe.target == .suspect ? server : 1 - server, page), Int(probe.timeout.milliseconds)
+          respond(probe.target == .suspect ? server : 1 - server, .control), Int(probe.timeout.milliseconds)
         )
         servers[server].probe = (
           time + min(response.time, limit), response.time > limit ? .silent : response.kind == .good ? .served : .failed
@@ -133,12 +129,15 @@ struct SimulatedAfloat: SimulatedBalancer {
     var server = servers[index]
     let sample = ResponseSample(seen: server.seen, failed: server.failed)
     var counts = exchange(&server.counts, with: PoolJudge.Counts())
+    counts.failsMost = server.surplus.observe(
+      counts, hasSuccess: sample.passed != 0, needed: settings.failures, now: now)
     server.silence.observe(
       requests: server.requests, hasSuccess: sample.passed != 0, settings: settings, into: &counts, now: now)
     (server.sampledRounds, server.seen) = (server.sampledRounds + (sample.seen == 0 ? 0 : 1), 0)
     servers[index] = server
-    let member = EjectionGroup.Member(
+    var member = EjectionGroup.Member(
       identity: UInt64(index), role: .serving, weight: 1, settings: settings, sample: sample)
+    member.isBackup = kind == .backup && index == 1
     return PoolJudge.Server(member: member, counts: counts)
   }
 
@@ -165,7 +164,7 @@ struct SimulatedAfloat: SimulatedBalancer {
     for server in 0..<2 {
       servers[server].isOut = (kind == .canary ? sides : pools[0].group).isEjected(UInt64(server))
       if pools[pool(of: server)].comparisons[UInt64(server)]?.needsRequest(now: now) == true {
-        offer(.control, at: server, time)
+        offer(at: server, time)
       }
     }
     warns =

@@ -9,6 +9,8 @@ struct Cell: CustomStringConvertible, Sendable {
     /// Only requests with a session fail, so no anonymous request proves anything.
     case sessions
     case allHang
+    /// One page of the first server has a bug, and gets three of ten requests. Control requests fail only for the start page.
+    case buggyPage, buggyStartPage
 
     static let faults: [Trouble] = [.status500, .status502, .hang, .closed, .pages]
     static let lookAlikes: [Trouble] = [.stranger, .sharedPage, .slowReports, .longPolls, .cancelledDownloads]
@@ -41,7 +43,7 @@ struct Cell: CustomStringConvertible, Sendable {
   }
 }
 
-enum Page { case ordinary, file, broken, provoked, slow, download, control }
+enum Page { case ordinary, file, broken, buggy, provoked, slow, download, control }
 
 /// What a server does with a request, and after how long.
 struct Response {
@@ -112,6 +114,7 @@ struct SimulatedSite<Balancer: SimulatedBalancer> {
     guard now >= Self.begin else { return .ordinary }
     return switch cell.trouble {
     case .sharedPage where random.chance(1, in: 10): .broken
+    case .buggyPage where random.chance(3, in: 10), .buggyStartPage where random.chance(3, in: 10): .buggy
     case .slowReports where random.chance(1, in: 10), .longPolls where random.chance(1, in: 3): .slow
     case .cancelledDownloads where random.chance(1, in: 2): .download
     default: .ordinary
@@ -122,12 +125,14 @@ struct SimulatedSite<Balancer: SimulatedBalancer> {
     switch page {
     case .broken, .provoked: return Response(kind: .error)
     case .slow: return Response(kind: .good, time: 8_000)
-    case .ordinary, .file, .download, .control: break
+    case .ordinary, .file, .buggy, .download, .control: break
     }
     guard isTroubled, server == 0 || cell.trouble == .allHang else { return Response(kind: .good) }
     return switch cell.trouble {
     case .status500, .status502: Response(kind: .error)
     case .pages where page != .file, .sessions where page == .ordinary: Response(kind: .error)
+    case .buggyPage where page == .buggy, .buggyStartPage where page == .buggy || page == .control:
+      Response(kind: .error)
     case .hang, .allHang: Response(kind: .none, time: responseTimeout)
     case .closed: Response(kind: .closed)
     default: Response(kind: .good)

@@ -13,6 +13,8 @@ from proxy.pools.troubled_site import Cell, Site
 # Each of these once kept a broken server in use.
 FIXED = [Cell("hang", "cookie", is_patient=False), Cell("hang", "backup", is_patient=False), Cell("502", "backup", 1, 1),
          Cell("502", "backup", rate=20), Cell("pages", "plain")]
+# The first server's start page has a bug, which is no reason for a backup.
+BUGGY = Cell("start-page", "backup")
 # One process makes all the requests, so more cells at once would delay them.
 LARGEST_RATE = 400
 # The search for each visitor's server uses many addresses, which Afloat counts as served clients for 8 s.
@@ -44,7 +46,7 @@ def main() -> int:
     arguments = parser.parse_args()
     chance, wrong = random.Random(arguments.seed), 0
     cells = FIXED + chance.sample(troubled_site.cells(troubled_site.FAULTS), arguments.cells)
-    cells += chance.sample(troubled_site.cells(troubled_site.LOOK_ALIKES), arguments.look_alikes)
+    cells += [BUGGY, *chance.sample(troubled_site.cells(troubled_site.LOOK_ALIKES), arguments.look_alikes)]
     print("Afloat  HAProxy  requests  cell")
     for batch in batches(cells):
         ours, theirs, ejected = list(map(Site, batch)), list(map(Site, batch)), dict[str, str]()
@@ -54,7 +56,7 @@ def main() -> int:
             troubled_site.run_on(lan.nodes[0], measure(lan.nodes[0], ours, theirs, arguments.seconds, ejected))
         for number, (own, peer) in enumerate(zip(ours, theirs, strict=True)):
             holds, remark = own.failed <= 1.2 * peer.failed + 10, ""
-            if own.cell.trouble in troubled_site.LOOK_ALIKES:
+            if own.cell.trouble not in troubled_site.FAULTS:
                 cause = ejected.get(f"p{number}") or ejected.get(f"stable{number}")
                 holds = not own.failed and not own.moved and not cause
                 remark = f" ({own.moved} visitors moved; ejection: {cause or 'none'})"

@@ -1,6 +1,8 @@
-"""The balancer proves a broken server by requests of its own, which spare healthy servers and repeat nothing unsafe."""
+"""The balancer proves a broken server by requests of its own, which spare healthy servers and repeat no client's URL."""
 
 import asyncio
+
+import pytest
 
 from lab import wait_until
 from proxy.pools import troubled_site
@@ -8,7 +10,8 @@ from proxy.pools.troubled_site import SOURCES, Cell, Site
 
 BROKEN = [Cell("502", "backup", 1, 1), Cell("500", "source", 3, 3), Cell("pages", "cookie", 20, 1, has_monitor=True),
           Cell("502", "canary", 1, 1), Cell("hang", "backup", 1, 1, is_patient=False), Cell("hang", "cookie", is_patient=False)]
-HEALTHY = [Cell("stranger", "backup", 20, 1), Cell("shared-page", "backup", 3, 3), Cell("long-polls", "cookie", is_patient=False)]
+HEALTHY = [Cell("stranger", "backup", 20, 1), Cell("shared-page", "backup", 3, 3), Cell("long-polls", "cookie", is_patient=False),
+           Cell("start-page", "backup", 3, 3)]
 
 
 def servers(agent):
@@ -32,7 +35,8 @@ def test_a_broken_server_stays_out_until_it_works_and_a_healthy_one_stays_in(sta
             assert found["p4"]["abandoned"] > 0 and found["p8"]["abandoned"] > 0 and found["p0"]["abandoned"] == 0
             heads = [head for site in sites for own in site.controls for head in own]
             assert all("Host: shop.example" in head and "192.0.0.8" in head and "session" not in head for head in heads)
-            assert {head.split()[1] for head in heads} == {"/page", "/broken", "/"}
+            assert {head.split()[1] for head in heads} == {"/"}
+            assert "control request GET /," in found["p0"]["last_check"] and healthy[-1].controls[1]
 
             broken[0].is_troubled = False
             for _ in range(100):
@@ -44,20 +48,19 @@ def test_a_broken_server_stays_out_until_it_works_and_a_healthy_one_stays_in(sta
     troubled_site.run_on(host, scene())
 
 
-def test_errors_that_need_a_session_eject_only_without_require_proof(stage):
-    host, failed = stage.lan(nodes=1).nodes[0], {}
+@pytest.mark.parametrize("trouble, remedy", [("sessions", "require_proof: no"), ("other-paths", "path: /cart")])
+def test_errors_that_spare_the_start_page_eject_only_with_the_setting_that_the_status_names(stage, trouble, remedy):
+    sites, host = [Site(Cell(trouble, "backup", 1, 1, rate=10)) for _ in range(2)], stage.lan(nodes=1).nodes[0]
 
-    async def scene(setting):
-        site = Site(Cell("sessions", "backup", 1, 1, rate=10))
-        async with troubled_site.behind_afloat(host, [site], f"require_proof: {setting}") as agent:
+    async def scene(site, setting):
+        async with troubled_site.behind_afloat(host, [site], setting) as agent:
             await site.place_visitors()
-            await site.run(10 if setting == "yes" else 4, calm=0.5)
-            failed[setting] = (site.failed, site.total)
-            assert setting == "no" or "require_proof" in (await asyncio.to_thread(agent.afloat, "status")).stdout
+            await site.run(4 if setting else 10, calm=0.5)
+            assert setting or "passive." + remedy.partition(":")[0] in (await asyncio.to_thread(agent.afloat, "status")).stdout
 
-    for setting in "yes", "no":
-        troubled_site.run_on(host, scene(setting))
-    assert failed["yes"] == (100, 100) and failed["no"][0] < 30
+    for site, setting in zip(sites, ("", remedy), strict=True):
+        troubled_site.run_on(host, scene(site, setting))
+    assert (sites[0].failed, sites[0].total) == (100, 100) and sites[1].failed < 30
 
 
 def test_cancelled_downloads_are_not_held_against_their_server(stage):

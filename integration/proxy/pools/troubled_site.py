@@ -78,6 +78,7 @@ class Site:
                 await asyncio.sleep(3 * RESPONSE_TIMEOUT if trouble == "hang" else SLOW if target == "/slow" else 0)
                 is_bad = trouble in ("500", "502") or "fail=yes" in head or target == "/broken"
                 is_bad |= (trouble == "pages" and not target.startswith("/file")) or (trouble == "sessions" and "session=" in head)
+                is_bad |= (trouble == "other-paths" and target != "/") or (trouble == "start-page" and target == "/")
                 status = 200 if not is_bad else 502 if trouble in ("502", "pages") else 500
                 writer.write(f"HTTP/1.1 {status} X\r\nContent-Length: {1000 if target == '/download' else 1}\r\n\r\n{number}".encode())
 
@@ -125,7 +126,7 @@ class Site:
 
     def _targets(self, chance: random.Random) -> Iterator[str]:
         target, share = {"shared-page": ("/broken", 0.1), "slow-reports": ("/slow", 0.1), "long-polls": ("/slow", 0.33),
-                         "cancelled-downloads": ("/download", 0.5)}.get(self.cell.trouble, ("", 0))
+                         "cancelled-downloads": ("/download", 0.5), "start-page": ("/", 0.2)}.get(self.cell.trouble, ("", 0))
         while True:
             yield target if self.is_troubled and chance.random() < share else "/page"
 

@@ -195,7 +195,7 @@ def pool(
     }  # fmt: skip
     if passive:
         keys = ("failures", "within", "eject", "atMostPercent")
-        value["passive"] = dict(zip(keys, (passive[0], span(passive[1]), span(passive[2]), passive[3])), requireProof=True)
+        value["passive"] = dict(zip(keys, (passive[0], span(passive[1]), span(passive[2]), passive[3])), requireProof=True, path="/")
     return value
 
 

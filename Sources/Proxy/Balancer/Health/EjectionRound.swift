@@ -42,7 +42,8 @@ struct EjectionRound {
     )
     let before: ServerTraffic.Finding? = registry.servers[slot]?.traffic.finding
     if ruling == nil && before == nil && breadth == nil { return }
-    registry.servers[slot]?.traffic.adopt(ruling)
+    guard let controlPath = registry.servers[slot]?.pool.controlPath else { return }
+    registry.servers[slot]?.traffic.adopt(ruling, controlPath: controlPath)
     guard let server = registry.servers[slot] else { return }
     let (old, new): (ServerTraffic.Finding?, ServerTraffic.Finding?) = (
       before?.ruling.state == .ejected ? before : nil, server.traffic.ejection
@@ -66,7 +67,8 @@ struct EjectionRound {
     if let after, after.state == .ejected {
       if after == before { return }
       plane.counters[0].pools[plane.layout.pools[place]].outlierEjections.increase()
-      let cause: String = "\(scope)it \(after.cause.words); ejected for \(after.secondsLeft(now)) s"
+      let words: String = after.cause.words(plane.configuration.pools[place].controlPath)
+      let cause: String = "\(scope)it \(words); ejected for \(after.secondsLeft(now)) s"
       reports.append(.outlier(subject: subject, isEjected: true, cause: cause))
     } else if let before, before.state == .ejected {
       reports.append(.outlier(subject: subject, isEjected: false, cause: scope + ending(of: before)))
@@ -92,11 +94,14 @@ struct EjectionRound {
         failingServers[server.path] = traffic.lastFailure.words
       }
     } else if let finding = traffic.finding, !finding.isDown {
-      add(.server(server.configuration.name), of: pool.name, "server \(server.path) \(finding.ruling.words)")
+      add(
+        .server(server.configuration.name), of: pool.name,
+        "server \(server.path) \(finding.ruling.words(pool.controlPath))")
     } else if breadth == .few, warnings[pool.name] == nil, group.hasFewClients {
       warnings[pool.name] =
         "server \(server.path) fails every request, but too few addresses use it to rule out bad requests "
-        + "(behind a proxy, set forwarded.client; to eject it anyway, set passive.require_proof to no)"
+        + "(name a page that fails with it in passive.path; behind a proxy, set forwarded.client; "
+        + "to eject it anyway, set passive.require_proof to no)"
     }
   }
 }

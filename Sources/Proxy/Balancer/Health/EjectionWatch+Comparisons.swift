@@ -31,7 +31,7 @@ extension EjectionWatch {
     for suspect in exchange(&due, with: []) where controls.hasRoom && !controls.isBusy(with: suspect) {
       var next: (probe: ServerComparison.Probe, slot: Int)?
       change(suspect, registry) { [registry] comparison, server in
-        let turn: Int = comparison.refutationCount
+        let turn: Int = comparison.turn
         func slot(of target: ServerComparison.Target) -> Int? {
           target == .suspect ? suspect.slot : registry.peer(target, of: suspect.slot, turn: turn, plane.configuration)
         }
@@ -43,7 +43,10 @@ extension EjectionWatch {
         guard let place = slot(of: probe.target) else { return comparison.cancel(now: now) }
         next = (probe, place)
       }
-      if let next { controls.start(next.probe, at: next.slot, for: suspect, &registry, poller, now: now) }
+      if let next, !controls.start(next.probe, at: next.slot, for: suspect, plane, &registry, poller, now: now) {
+        // The next round asks again.
+        change(suspect, registry) { comparison, _ in comparison.postpone() }
+      }
     }
     registry.controls = controls
   }
@@ -64,14 +67,18 @@ extension EjectionWatch {
 }
 
 extension ServerRegistry {
-  /// A server that could take the suspect's clients, in its own pool or on another side of its split.
+  /// A server that would get the suspect's clients, in its own pool or on another side of its split.
   fileprivate func peer(
     _ kind: ServerComparison.Target, of suspect: Int, turn: Int, _ configuration: BalancerConfiguration
   ) -> Int? {
     guard let own = servers[suspect]?.poolPlace else { return nil }
     let sides: [String] = kind == .side ? configuration.listeners.sides(of: configuration.pools[own].name) : []
-    let places: [Int] = kind == .side ? pools.indices.filter { sides.contains(configuration.pools[$0].name) } : [own]
-    let slots: [Int] = places.flatMap { pools[$0] }.filter { $0 != suspect && servers[$0]?.takesClients == true }
+    var slots: [Int] = []
+    for place in pools.indices where kind == .side ? sides.contains(configuration.pools[place].name) : place == own {
+      let usable: [Int] = pools[place].filter { $0 != suspect && servers[$0]?.takesClients == true }
+      let regular: [Int] = usable.filter { servers[$0]?.configuration.isBackup == false }
+      slots += regular.isEmpty ? usable : regular
+    }
     return slots.isEmpty ? nil : slots[turn % slots.count]
   }
 }

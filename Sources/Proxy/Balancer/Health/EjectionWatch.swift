@@ -107,10 +107,12 @@ extension RegisteredServer {
   /// Mutating, so that the compiler does not copy the whole server out of its array.
   mutating func member(_ sample: ResponseSample) -> EjectionGroup.Member {
     let works: Bool = !isSilent && configuration.hasAddress && health.verdict == .up && administration != .maint
-    return EjectionGroup.Member(
+    var member: EjectionGroup.Member = EjectionGroup.Member(
       identity: traffic.identity,
       role: !works ? .absent : administration == .ready && configuration.weight > 0 ? .serving : .resting,
       weight: 1, settings: traffic.settings, sample: sample)
+    member.isBackup = configuration.isBackup
+    return member
   }
 
   var takesClients: Bool { availability == .up && configuration.weight > 0 }

@@ -51,6 +51,8 @@ struct HealthProbe {
   private let steps: [HealthCheckConfiguration.Step]
   private var stepIndex = 0
   private let proxyHeader: ProxyHeaderVersion?
+  /// The client in the PROXY header. Nil: the header calls the connection our own.
+  var proxiedSource: IPAddress?
   let tls: ServerTLS?
   /// With the default name, if `tls` has that of `check.host`. Servers may accept only one of them, so the checks alternate
   /// until one has passed.
@@ -178,9 +180,10 @@ struct HealthProbe {
     place = result
     // The kernel has chosen our address by now, whether the other side has answered or not.
     if let proxyHeader, let local = StreamSocket.localAddress(sockets.descriptor(place)) {
-      let source = Endpoint(address: local.address, port: local.port)
+      let source = Endpoint(address: proxiedSource ?? local.address, port: local.port)
       let destination = Endpoint(address: address.address, port: address.port)
-      request = ProxyHeader.bytesOfOwn(proxyHeader, from: source, to: destination) + request
+      let write = proxiedSource == nil ? ProxyHeader.bytesOfOwn(_:from:to:) : ProxyHeader.bytes(_:source:destination:)
+      request = write(proxyHeader, source, destination) + request
     }
     started = now
     deadline = now + timeout

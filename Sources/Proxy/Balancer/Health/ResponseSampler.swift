@@ -64,7 +64,7 @@ extension Worker {
     if load.pointee.isUnresponsive.load(ordering: .relaxed) { return blame(server, for: .timedOut, client) }
     load.pointee.abandoningClients.bitwiseOr(bit(of: client), ordering: .relaxed)
     if load.pointee.abandonedRequests.wrappingAdd(1, ordering: .releasing).oldValue == 0 {
-      offerControlRequest(of: client, at: server, hasEnded: false)
+      offerControlRequest(of: client, at: server)
     }
   }
 
@@ -79,7 +79,7 @@ extension Worker {
       load.pointee.failedClients.bitwiseOr(bit(of: client), ordering: .relaxed)
       // One offer in a round bounds the cost of a storm of failures.
       if load.pointee.failedRequests.wrappingAdd(1, ordering: .relaxed).oldValue == 0 {
-        offerControlRequest(of: client, at: server, hasEnded: failure != .timedOut)
+        offerControlRequest(of: client, at: server)
       }
     }
     if failure != .error { load.pointee.unansweredClients.bitwiseOr(bit(of: client), ordering: .relaxed) }

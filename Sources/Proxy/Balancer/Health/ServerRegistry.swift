@@ -100,6 +100,7 @@ struct ServerRegistry {
       }
     }
     for slot in servers.indices { servers[slot]?.probe.close() }
+    controls.keep(at: next)
     servers = next
     turns.keep { servers[$0]?.waitsForTurn == true }
     scheduleAll()

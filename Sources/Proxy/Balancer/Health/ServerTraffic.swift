@@ -27,7 +27,10 @@ struct ServerTraffic {
   private var connections: ConnectionFailures?
   /// The shared counter of failed connections at the last round.
   var connectionsSeen: UInt32 = 0
+  /// Their number in the present round.
+  private var failedConnections: Int = 0
   private var silence: Silence = Silence()
+  private var surplus: FailureSurplus = FailureSurplus()
   private var requestsSeen: UInt64?
 
   init(_ pool: PoolConfiguration) { follow(pool) }
@@ -58,17 +61,21 @@ struct ServerTraffic {
 
   /// True if too many connections fail.
   mutating func take(connections count: UInt32, requests: UInt64, now: Instant) -> Bool {
-    let new: Int = Int(count &- exchange(&connectionsSeen, with: count))
-    return connections?.handle(failures: new, requests: requests, now: now) == true && ejection == nil
+    failedConnections = Int(count &- exchange(&connectionsSeen, with: count))
+    return connections?.handle(failures: failedConnections, requests: requests, now: now) == true && ejection == nil
   }
 
   /// Completes one round's counts. `requests` are all that the server has got.
   mutating func count(requests: UInt64, hasSuccess: Bool, into counts: inout PoolJudge.Counts, now: Instant) {
     counts.requests = Int(truncatingIfNeeded: requests &- (exchange(&requestsSeen, with: requests) ?? requests))
+    counts.failedConnections = failedConnections
+    if let settings {
+      counts.failsMost = surplus.observe(counts, hasSuccess: hasSuccess, needed: settings.failures, now: now)
+    }
     silence.observe(requests: requests, hasSuccess: hasSuccess, settings: settings, into: &counts, now: now)
   }
 
-  mutating func adopt(_ ruling: EjectionGroup.Finding?) {
+  mutating func adopt(_ ruling: EjectionGroup.Finding?, controlPath: String) {
     guard let ruling else { return finding = nil }
     if ruling.state == .onTrial || ruling == finding?.ruling {
       finding?.ruling = ruling
@@ -83,7 +90,7 @@ struct ServerTraffic {
       case .streak(_, .several), .share: isUnanswering
       }
     let latest: String = ruling.cause == .comparison(isSilent: true) ? "" : ", the latest: \(lastFailure.words)"
-    finding = Finding(ruling: ruling, isDown: isDown, cause: "it \(ruling.cause.words)\(latest)")
+    finding = Finding(ruling: ruling, isDown: isDown, cause: "it \(ruling.cause.words(controlPath))\(latest)")
   }
 }
 
@@ -91,22 +98,23 @@ extension EjectionGroup.Finding {
   func secondsLeft(_ now: Instant) -> Int64 { max(1, (until - now).nanoseconds / 1_000_000_000) }
 
   /// Completes a sentence about a server or a side.
-  var words: String {
-    switch state {
-    case .ejected: "is ejected: it \(cause.words)"
-    case .spared: "\(cause.words), but stays in use because of passive.at_most"
-    case .onTrial: "is on trial after an ejection: it had \(cause.words)"
+  func words(_ controlPath: String) -> String {
+    let words: String = cause.words(controlPath)
+    return switch state {
+    case .ejected: "is ejected: it \(words)"
+    case .spared: "\(words), but stays in use because of passive.at_most"
+    case .onTrial: "is on trial after an ejection: it had \(words)"
     }
   }
 }
 
 extension EjectionGroup.Cause {
-  var words: String {
+  func words(_ controlPath: String) -> String {
     switch self {
     case .connections: "failed too many connection attempts of live traffic"
     case .streak(let count, _): "failed \(count) requests of live traffic in a row"
-    case .comparison(isSilent: true): "left a request unanswered that a peer has served"
-    case .comparison: "failed requests of live traffic that a peer has served"
+    case .comparison(isSilent: true): "ignored the control request GET \(controlPath), which a peer has served"
+    case .comparison: "failed live traffic and the control request GET \(controlPath), which a peer has served"
     case .share(let own, let peers): "failed \(own.percent)% of its requests, and its peers \(peers.percent)%"
     }
   }
@@ -123,5 +131,6 @@ extension PoolConfiguration {
     return settings
   }
 
+  var controlPath: String { (passive ?? Passive()).path }
   var errorWindow: TimeSpan { (passiveSettings ?? PassiveSettings()).errorWindow }
 }

@@ -86,7 +86,7 @@ struct SplitWatch {
       let scope = "in the split of route \(route.identity.name), "
       round.tell(earlier[UInt64(side)], finding, of: pool, scope: scope, countedAt: place, plane)
       guard let finding else { continue }
-      round.add(.side, of: pool, "\(scope)pool \(pool) \(finding.words)")
+      round.add(.side, of: pool, "\(scope)pool \(pool) \(finding.words(plane.configuration.pools[place].controlPath))")
     }
   }
 }

@@ -1,21 +1,16 @@
-// Gives the main thread the requests with which `ServerComparison` compares a server with its peers.
+// Tells the main thread the website for which `ServerComparison` compares a server with its peers.
 
 internal import Balancing
-internal import HTTP1
 internal import Health
 
 extension Worker {
-  /// `hasEnded` is false for a request that got no response in time. It may be a long poll or a slow report, so it is not repeated.
   @inline(never)
-  func offerControlRequest(of client: Client, at server: ServerSlot, hasEnded: Bool) {
+  func offerControlRequest(of client: Client, at server: ServerSlot) {
     let exchange: Exchange = client.pointee.exchange
     if exchange.request.isEmpty { return }
-    let isRepeatable: Bool =
-      hasEnded && exchange.bodyFraming.isNone && !exchange.wantsUpgrade && !exchange.isWithAuthServer
-      && snapshot.pools[snapshot.servers[server].pool].terms.mayRepeat(exchange.method)
     let head = UnsafeBufferPointer(
       start: exchange.request.bytes, count: min(exchange.request.count, Self.largestHeadPart))
-    var request: ControlRequest = ControlRequest(head: head, isRepeatable: isRepeatable)
+    var request: ControlRequest = ControlRequest(head: head)
     if !exchange.originalHost.isEmpty {
       let host = UnsafeBufferPointer(start: exchange.originalHost.bytes, count: exchange.originalHost.count)
       request.host = String(decoding: host, as: UTF8.self)
@@ -32,7 +27,7 @@ extension Worker {
       guard upstream.pointee.phase == .head, upstream.pointee.client.exists,
         left.remove(upstream.pointee.server.offset) != nil
       else { continue }
-      offerControlRequest(of: clients[upstream.pointee.client], at: upstream.pointee.server, hasEnded: false)
+      offerControlRequest(of: clients[upstream.pointee.client], at: upstream.pointee.server)
     }
   }
 
