@@ -3,6 +3,19 @@
 import Control
 import Primitives
 
+extension Configuration {
+  /// Only the responses show whether a route keeps its pages, so a correct file can have this advice too.
+  var cacheAdvice: [String] {
+    let names: [String] = listeners.flatMap(\.routes).filter { $0.cache?.only == [] && $0.cache?.force == false }.map(
+      \.name)
+    if names.isEmpty { return [] }
+    return [
+      "route \(names.shortList): `cache` keeps only the start page, warm pages, and responses with `public` or a lifetime "
+        + "(list other public paths in cache.only, as in `only: [/, /blog/*]`)"
+    ]
+  }
+}
+
 extension Reader {
   /// Further warm pages of one route are refused.
   private static let maximumWarmPages: Int = 64

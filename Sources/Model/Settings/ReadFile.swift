@@ -95,7 +95,9 @@ extension Reader {
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
     if problems.isEmpty { Lint.addWarnings(to: &configuration, exemptRoutes: references.exemptRoutes) }
-    configuration.warnings += remarks
+    let advice: [String] = configuration.cacheAdvice
+    configuration.advice += advice
+    configuration.warnings += advice + remarks
     for pool in references.pools where !references.usedPools.contains(pool) {
       // One that a route can be switched to waits for that.
       if configuration.canBeSwitchedTo(pool) { continue }

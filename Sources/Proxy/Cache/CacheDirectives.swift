@@ -13,7 +13,11 @@ struct CacheDirectives {
   // In seconds. The least value counts, and an unreadable one is 0.
   private(set) var sharedMaxAge: Int64?
   private(set) var staleIfError: Int64?
-  private var maxAge: Int64?
+  private(set) var maxAge: Int64?
+  private var saysPublic: Bool = false
+
+  /// The response says `public`, or has a lifetime. Applications write `max-age=0` to keep a page out of caches.
+  var callsPublic: Bool { !isAmbiguous && (saysPublic || max(sharedMaxAge ?? maxAge ?? 0, staleIfError ?? 0) > 0) }
 
   /// The age in seconds at which a copy may no longer replace an error (RFC 5861).
   var largestAge: Int64? { staleIfError.map { $0 + (sharedMaxAge ?? maxAge ?? 0) } }
@@ -40,7 +44,9 @@ struct CacheDirectives {
     func limit(_ known: Int64?, _ digits: Text) -> Int64 { min(known ?? .max, Copy.seconds(digits)) }
     var argument: Text = word
     let name: Text = argument.take(upTo: "=")
-    if NameList.equal(name, "max-age") {
+    if NameList.equal(word, "public") {
+      saysPublic = true
+    } else if NameList.equal(name, "max-age") {
       maxAge = limit(maxAge, argument)
     } else if NameList.equal(name, "s-maxage") {
       sharedMaxAge = limit(sharedMaxAge, argument)

@@ -37,6 +37,13 @@ package struct CacheKey {
       + String(decoding: Array(host) + target, as: UTF8.self)
   }
 
+  /// The target is "/", without a query.
+  var isStartPage: Bool {
+    var rest: Text = Text(rebasing: text[Self.hostOffset...])
+    _ = rest.take(upTo: "\n")
+    return NameList.equal(rest.take(upTo: "\n"), "/")
+  }
+
   /// Identifies the host and the target on all members, whatever the route, the scheme, the port and the spelling are.
   package var urlID: UInt64 {
     var rest: Text = Text(rebasing: text[Self.hostOffset...])

@@ -26,7 +26,11 @@ extension CacheRule {
     }
   }
 
-  package func judge(status: Int, framing: BodyFraming, _ fields: HeadFields) -> Verdict {
+  /// An application may show a page to certain addresses only, so a copy needs the word of the response or of the operator.
+  /// `isWarm`: the page is the start page, one of `cache.warm`, or an asset of those.
+  package func judge(status: Int, framing: BodyFraming, _ fields: HeadFields, isWarm: @autoclosure () -> Bool)
+    -> Verdict
+  {
     switch status {
     case 200, 301, 304, 308: break
     case _ where Self.withdraws(status): return .delete(.status(status))
@@ -63,9 +67,20 @@ extension CacheRule {
       // The headers beside a cookie may be personal too.
       return fields.contains { NameList.equal($0.name, "set-cookie") } ? .skip(skip ?? .status(status)) : .renew
     }
+    if skip == nil, !isAllPublic, !Self.callsPublic(fields, general, forCDN), !isWarm() { skip = .notPublic }
     let largestAge: Int64 = min(general.largestAge ?? .max, forCDN.largestAge ?? .max)
     guard let skip else { return .store(coding: coding, largestAge: isForced || largestAge == .max ? nil : largestAge) }
     return status == 301 || status == 308 ? .delete(skip) : .skip(skip)
+  }
+
+  private static func callsPublic(_ fields: HeadFields, _ general: CacheDirectives, _ forCDN: CacheDirectives) -> Bool {
+    if general.callsPublic || forCDN.callsPublic { return true }
+    // Without a clock, an obsolete two-digit year lies in the past, which costs only a copy.
+    func time(_ name: StaticString) -> Int64? {
+      fields.first { NameList.equal($0.name, name) }.flatMap { HTTPDate.parse($0.value, now: 0) }
+    }
+    guard general.maxAge == nil, let expiry = time("expires"), let date = time("date") else { return false }
+    return expiry > date
   }
 
   /// These headers overrule Cache-Control in shared caches (RFC 9213).

@@ -55,6 +55,9 @@ package struct CacheRule {
     self.paths = NameList(paths, keep: keep)
   }
 
+  /// The operator has called every page that the rule covers public.
+  var isAllPublic: Bool { isForced || !paths.isEmpty }
+
   /// Servers disagree about ".." and "%2F", so such a path is never known to lie within `only`.
   package func covers(_ path: TargetPath) -> Bool {
     if paths.isEmpty { return true }

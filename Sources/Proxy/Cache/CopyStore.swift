@@ -106,6 +106,11 @@ package final class CopyStore: Sendable {
     }
   }
 
+  /// See `CacheRule.judge`.
+  package func isWarm(_ request: PageRequest) -> Bool {
+    request.isListed || request.key.isStartPage || withPage(request.key) { _, page in page?.isListed == true }
+  }
+
   // MARK: Writing
 
   /// Nil if the response need not be captured.
@@ -118,6 +123,7 @@ package final class CopyStore: Sendable {
         known
         ?? Page(key: request.key.text, hash: hash(request.key), ids: ids, client: request.client, account: account)
       if known == nil { shard.insert(page, now: now) }
+      if request.isListed { page.isListed = true }
       shard.use(page, for: request, now: now)
       let outdatedAt: Instant = shard.outdatedAt(page)
       let isBusy: Bool =
@@ -163,8 +169,9 @@ package final class CopyStore: Sendable {
   }
 
   private func renewed(_ copy: Copy, head: Text, _ rule: CacheRule, _ now: Instant) -> Copy? {
+    // The body stays the same, and has been called public.
     guard head.count <= Self.largestHeadByteCount,
-      case .store(_, let largestAge) = rule.judge(status: 200, framing: .counted, HeadFields(head)),
+      case .store(_, let largestAge) = rule.judge(status: 200, framing: .counted, HeadFields(head), isWarm: true),
       let block = makeBlock(capacity: head.count, overhead: Capture.overhead)
     else { return nil }
     block.append(Text(rebasing: head.dropLast(2)))

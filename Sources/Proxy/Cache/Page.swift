@@ -35,6 +35,8 @@ final class Page: @unchecked Sendable {
   var usedAt: Instant = Instant(nanoseconds: 0)
   var rank: Rank = .askedOnce
   var warmVariant: Variant?
+  /// See `PageRequest.isListed`.
+  var isListed: Bool = false
   var servedAt: Instant?
   /// The last failure of a request that could have refreshed the page, unless one has succeeded since.
   var failedAt: Instant?

@@ -16,6 +16,8 @@ package struct PageRequest {
   package let began: Instant
   /// An operator has named the page, so it is captured in any case, and visitors cannot evict it.
   package let isWarming: Bool
+  /// The page is one of `cache.warm`, or an asset of one, which calls it public. A question by `afloat cache` does not.
+  package var isListed: Bool = false
 
   package init(key: CacheKey, lines: Text, pool: UInt64, client: UInt64, began: Instant, isWarming: Bool = false) {
     (self.key, self.lines, self.pool) = (key, lines, pool)

@@ -22,6 +22,7 @@ package enum Skip {
   case directive(Text)
   case revalidation(Text)
   case ambiguousControl
+  case notPublic
   case setsCookie(Text)
   case varies(Text)
   case stream
@@ -56,6 +57,8 @@ package enum Skip {
       "the response's \(Self.shown(name)) forbids stale use (to keep such responses, set cache.force)"
     case .ambiguousControl:
       "the response's Cache-Control is malformed (separate its directives by commas, or set cache.force)"
+    case .notPublic:
+      "the response has neither `public` nor a lifetime (if everybody may see the page, add its path to cache.only)"
     case .setsCookie(let name): "the response sets the cookie \(Self.shown(name))"
     case .varies(let name): "the response varies by \(Self.shown(name)), so it suits no other client"
     case .stream: "the response is a stream"

@@ -42,6 +42,14 @@ import Testing
     #expect(try parse(file("pool: app, cache: \(cache)")).listeners[0].routes[0].cache?.ignoreQuery == names)
   }
 
+  @Test(arguments: [
+    ("yes", 1), ("{warm: [\"http://a.example/\"]}", 1), ("{only: [/*]}", 0), ("{force: yes}", 0), ("no", 0),
+  ])
+  func `name the line that calls pages public`(_ cache: String, _ count: Int) throws {
+    let read = try parse(file("pool: app, cache: \(cache)"))
+    #expect(read.advice.count { $0.contains("cache.only") } == count && read.warnings == read.advice)
+  }
+
   @Test func `refuse a largest response that crowds the others out`() {
     #expect(errors(file("pool: app", balancer: "{cache: {largest: 16MiB}}")).joined().contains("256MiB"))
   }

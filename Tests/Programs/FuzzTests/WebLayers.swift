@@ -78,7 +78,10 @@ private func judgeCopy(_ head: RequestHead, _ bytes: Bytes, _ area: UnsafeMutabl
   for field in fields { _ = origin.take(field, into: &key) }
   _ = rule.read(fields, origin: origin, key: &key, lines: &lines)
   _ = CacheKey(key.text).isCovered(host: host, target: head.path.text(of: bytes))
-  guard case .store(let coding, let largestAge) = rule.judge(status: 200, framing: .counted, fields) else { return }
+  guard
+    case .store(let coding, let largestAge) = rule.judge(
+      status: 200, framing: .counted, fields, isWarm: head.byteCount % 2 == 0)
+  else { return }
   let request: Routing.Text = ByteRange(start: head.fieldsStart, end: head.byteCount - 2).text(of: bytes)
   let (store, now) = (CopyStore(seed: (1, 2)), Instant(nanoseconds: 1))
   store.setLimits(memory: 1 << 20, largest: 1 << 16)

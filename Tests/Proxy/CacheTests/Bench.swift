@@ -10,15 +10,15 @@ final class Bench {
   var now = Instant(nanoseconds: 1_000_000_000)
   var pool: UInt64 = 1
   var client: UInt64 = 1
-  var isWarming = false
+  var (isWarming, isListed) = (false, false)
   /// The time that the application takes for a response.
   var delay = TimeSpan.zero
   let rule: CacheRule
 
-  init(memory: Int = 1 << 20, isForced: Bool = false) {
+  init(memory: Int = 1 << 20, isForced: Bool = false, only: [String] = ["/*"]) {
     rule = CacheRule(
       route: 7, lifetime: .seconds(3600), isForced: isForced, ignoredHeaders: ["X-Trace-*"], ignoredCookies: ["_ga*"],
-      ignoredParameters: ["utm_*", "fbclid"], clientHeaders: ["X-Real-IP"], keep: lasting)
+      ignoredParameters: ["utm_*", "fbclid"], paths: only, clientHeaders: ["X-Real-IP"], keep: lasting)
     store.setLimits(memory: memory, largest: memory / 16)
   }
 
@@ -39,9 +39,10 @@ final class Bench {
     return head("GET / HTTP/1.1", headers).withUnsafeBufferPointer { text in
       let origin = PageOrigin(host: host, isSecure: true)
       let use = rule.read(HeadFields(text), origin: origin, key: &key, lines: &lines)
-      let page = PageRequest(
+      var page = PageRequest(
         key: CacheKey(key.text), lines: lines.text, pool: pool, client: client, began: now - delay, isWarming: isWarming
       )
+      page.isListed = isListed
       return body(Request(page: page, isTracked: isTracked, use: use))
     }
   }
@@ -59,7 +60,7 @@ final class Bench {
       case .storesAndServes: break
       }
       return head("HTTP/1.1 \(status) X", headers).withUnsafeBufferPointer { text -> String? in
-        switch rule.judge(status: status, framing: .counted, HeadFields(text)) {
+        switch rule.judge(status: status, framing: .counted, HeadFields(text), isWarm: store.isWarm(request.page)) {
         case .skip(let skip): return skip.words
         case .renew:
           store.renew(request.page, response: HeadFields(text), by: rule, now: now)

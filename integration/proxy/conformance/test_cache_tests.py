@@ -14,7 +14,7 @@ CONFIGURATION = """
 listeners:
   web:
     bind: ["*:80"]
-    routes: [{pool: app, cache: {ignore_headers: [Test-*, Req-Num, Foo, Bar, Baz, Other]}}]
+    routes: [{pool: app, cache: {only: ["/*"], ignore_headers: [Test-*, Req-Num, Foo, Bar, Baz, Other]}}]
 pools:
   app: {servers: {s1: $b1:8000}, check: none, passive: no, retry: {attempts: 0}}
 """

@@ -147,6 +147,31 @@ def test_these_responses_leave_no_copy(site, application):
     assert get(site.connect(80), "/only/news/a")[0].status == 200
 
 
+def test_a_page_that_nobody_has_called_public_has_a_copy_only_while_it_is_warm(site, application):
+    def has_copy(target):
+        application.failure = 500
+        status, application.failure = get(site.connect(80), target)[0].status, None
+        return status == 200
+
+    def visit_and_ask(target):
+        assert get(site.connect(80), target)[0].status == 200
+        return site.agent.afloat("cache", f"http://{NAME}{target}").stdout
+
+    page = "/office?control=no-transform"
+    assert "add its path to cache.only" in visit_and_ask(page) and "kept, " in visit_and_ask("/only/news/b?control=no-transform")
+    with invariant():
+        assert not has_copy(page)
+    try:
+        site.reload(CONFIGURATION.replace("[_ga*]", f'[_ga*], warm: ["http://{NAME}{page}"]'))
+        assert "kept, " in visit_and_ask(page) and has_copy(page)
+        site.reload(CONFIGURATION)
+        visit_and_ask(page)
+        with invariant():
+            assert not has_copy(page)
+    finally:
+        site.reload(CONFIGURATION)
+
+
 def test_a_copy_passes_the_edits_and_the_compression_for_each_client(application, ask):
     good = ask("/edited", {"User-Agent": "first", "Accept-Language": "de"}).body
     application.failure = 503

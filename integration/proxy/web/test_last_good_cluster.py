@@ -20,7 +20,7 @@ def respond(_server, wire, head, _body):
     page = f'<!doctype html><link rel="stylesheet" href="style.css"><body>{directory}<img src="pixel.gif">'.encode()
     kind, body = {"style.css": ("text/css", b'@import "colour.css";'), "colour.css": ("text/css", b"body { color: rgb(1, 2, 3) }"),
                   "pixel.gif": ("image/gif", PIXEL)}.get(name, ("text/html", page))
-    control = "private" if directory == "/private" else "max-age=0"
+    control = "private" if directory == "/private" else "max-age=0" if directory == "/warm" else "public, max-age=0"
     wire.send(f"HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nCache-Control: {control}\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
 
 
@@ -69,7 +69,7 @@ def test_a_deletion_holds_on_every_member_also_on_one_that_was_cut_off(stage):
     lan, statuses = stage.lan(nodes=3, backends=1), {}
 
     def respond_briefly(_server, wire, head, _body):
-        wire.send(f"HTTP/1.1 {statuses.get(head.first.split()[1], 200)} X\r\nContent-Length: 4\r\n\r\npage")
+        wire.send(f"HTTP/1.1 {statuses.get(head.first.split()[1], 200)} X\r\nCache-Control: public\r\nContent-Length: 4\r\n\r\npage")
 
     application = Server(lan.backends[0], request_loop(respond_briefly))
     cluster = Cluster(lan, backends=[type("Backend", (), {"name": "b1", "address": application.address})], heartbeat="100ms",

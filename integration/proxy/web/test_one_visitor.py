@@ -52,7 +52,8 @@ class Application:
         if isinstance(body, int):
             failure, body = failure or body, ""
         status = failure or (404 if body is None else 200 if method != "PUT" else 201)
-        wire.send(f"HTTP/1.1 {status} X\r\nContent-Type: text/html\r\nContent-Length: {len(body or '')}\r\n\r\n{body or ''}")
+        fields = f"Cache-Control: public\r\nContent-Type: text/html\r\nContent-Length: {len(body or '')}\r\n"
+        wire.send(f"HTTP/1.1 {status} X\r\n{fields}\r\n{body or ''}")
         if head.get("user-agent").startswith("afloat/"):
             self.warmed.append(target)
 

@@ -51,15 +51,21 @@ final class CacheManager {
     cache.store.setLimits(memory: limits.memory, largest: limits.largest)
     let next: [ListenerConfiguration] = configuration.listeners.filter { [$0].hasCache }
     if next != listeners {
+      // A page that leaves `warm` is public no longer, nor are its assets, which may be on any route.
+      let hasLostWarmPage: Bool = !Self.warmURLs(of: listeners).allSatisfy(Self.warmURLs(of: next).contains)
       listeners = next
       let former: Set<UInt64> = exchange(&routes, with: Set(Self.cachingRoutes(of: next).map(\.identity)))
-      if !former.isSubset(of: routes) {
-        cache.store.purge(now: now) { !routes.contains($0.route) }
+      if hasLostWarmPage || !former.isSubset(of: routes) {
+        cache.store.purge(now: now) { hasLostWarmPage || !routes.contains($0.route) }
         cache.forgetReasons()
       }
     }
     let serving: [CachingRoute] = Self.cachingRoutes(of: applied.listeners).filter { routes.contains($0.identity) }
     if exchange(&self.serving, with: serving) != serving { warm(now) }
+  }
+
+  private static func warmURLs(of listeners: [ListenerConfiguration]) -> [PageURL] {
+    cachingRoutes(of: listeners).flatMap(\.pages).map(\.url)
   }
 
   private static func cachingRoutes(of listeners: [ListenerConfiguration]) -> [CachingRoute] {
@@ -139,9 +145,12 @@ final class CacheManager {
       return .refused("\(Self.largestFetchCount) other pages are being fetched (try again)")
     }
     fetches.count.add(1, ordering: .relaxed)
+    let purpose: Visit.Purpose = Self.warmURLs(of: listeners).contains(url) ? .warming : .question
     do {
       try Threads.start("cache visit") { [visitor, reports, fetches] in
-        let visits: [PageVisit] = names.map { visitor.visit(url, on: $0).report(listener: $0, now: Clock.monotonic) }
+        let visits: [PageVisit] = names.map {
+          visitor.visit(url, on: $0, for: purpose).report(listener: $0, now: Clock.monotonic)
+        }
         fetches.count.subtract(1, ordering: .relaxed)
         reports.post(.fetched(visits, token: token), from: 0)
       }

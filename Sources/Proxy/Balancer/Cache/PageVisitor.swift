@@ -11,8 +11,10 @@ internal import Synchronization
 /// The worker's end of a visit.
 struct Visit: Sendable {
   enum Purpose: Sendable {
-    /// An operator has named the page.
+    /// See `Warmer`.
     case warming
+    /// `afloat cache` asks whether a page is kept.
+    case question
     /// See `OutageProbe`. It changes no copy.
     case probe
     /// See `Refresher`.

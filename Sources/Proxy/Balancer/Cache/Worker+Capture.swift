@@ -103,11 +103,13 @@ extension Worker {
   }
 
   func pageRequest(_ client: Client, _ layer: CacheLayer) -> PageRequest {
-    PageRequest(
+    var request: PageRequest = PageRequest(
       key: CacheKey(layer.key.text), lines: layer.lines.text, pool: layer.pool,
       client: client.pointee.isVisit ? PageRequest.noClient : bit(of: client),
       began: Instant(nanoseconds: client.pointee.exchange.notes.began),
-      isWarming: client.pointee.visit == .warming)
+      isWarming: client.pointee.visit == .warming || client.pointee.visit == .question)
+    request.isListed = client.pointee.visit == .warming
+    return request
   }
 
   private func exclusion(of client: Client, _ request: RouteRequest, _ record: UnsafePointer<CacheRecord>) -> Skip? {
@@ -142,7 +144,9 @@ extension Worker {
     guard request.pool == hash(of: client.pointee.exchange.pool) else { return noteSkip(.otherPool, client) }
     if role == .watches { return doubtCopies(of: request.key, client) }
     let fields: HeadFields = HeadFields(Text(start: receiveStart, count: Int(head.byteCount)))
-    switch record.pointee.rule.judge(status: status, framing: head.framing, fields) {
+    switch record.pointee.rule.judge(
+      status: status, framing: head.framing, fields, isWarm: shared.cache.store.isWarm(request))
+    {
     case .skip(let skip): noteSkip(skip, client)
     case .renew:
       shared.cache.store.renew(request, response: HeadFields(withoutHop(head)), by: record.pointee.rule, now: now)
