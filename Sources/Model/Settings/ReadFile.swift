@@ -91,6 +91,7 @@ extension Reader {
     configuration.passwordPositions = passwordPositions
     configuration.addressListPositions = addressListPositions
     addWarnings(to: &configuration, references)
+    configuration.fenceBackups(of: references.unsetFailbacks)
   }
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {

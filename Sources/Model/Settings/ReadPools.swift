@@ -71,6 +71,7 @@ extension Reader {
     let endings: KeyValuePairs<String, PoolConfiguration.Ending> = ["finish": .finish, "reset": .reset]
     pool.onDown = choice(fields["on_down"], endings) ?? (ofService == nil ? pool.onDown : .reset)
     pool.onFailback = choice(fields["on_failback"], endings) ?? pool.onFailback
+    if fields["on_failback"] == nil, pool.servers.contains(where: \.isBackup) { references.unsetFailbacks.insert(name) }
     let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]
     if choice(fields["protocol"], ["http1": false, "h2": true], meant: protocols) == true { pool.protocol = .h2 }
     pool.portOffset = fields["port"].flatMap(portOffset)

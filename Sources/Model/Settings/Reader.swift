@@ -363,6 +363,8 @@ struct References {
   var pools: [String] = []
   var servicePools: [ServicePoolMention] = []
   var usedPools: Set<String> = []
+  /// Pools with backups and without `on_failback`.
+  var unsetFailbacks: Set<String> = []
   /// Pools that stand in for others.
   var fallbacks: [(owner: String, mention: Mention)] = []
   var checkScripts: [Configuration.CheckScript] = []

@@ -44,6 +44,11 @@ import Testing
       ("stick on payload_lv(43,1)\nserver b 192.0.2.22:80", "affinity: source"),
       ("srvtimeout 90000", "response: 90s"),
       ("server b 192.0.2.22:80 check on-marked-up shutdown-backup-sessions", "on_failback: reset"),
+      ("mode tcp\nserver b 192.0.2.22:80 check backup", "on_failback: finish"),
+      (
+        "listen x\nbind :81\nmode tcp\ndefault-server on-marked-up shutdown-backup-sessions\n"
+          + "server a 192.0.2.23:80\nserver b 192.0.2.24:80 backup", "on_failback: reset"
+      ),
       ("cookie JSESSIONID prefix\nserver b 192.0.2.22:80 cookie b", "{name: JSESSIONID, set_by: server}"),
       ("balance hdr(X-User)", "{hash: {header: X-User}}"),
       (#"option httpchk HEAD /up HTTP/1.1\r\nHost:\ example.org"#, "http: /up, method: HEAD, host: example.org"),

@@ -75,7 +75,29 @@ import Testing
     #expect(throws: SettingsError.self) { try pool("passive: {path: status}") }
   }
 
-  @Test("backups keep their connections unless on_failback says otherwise") func failback() throws {
+  @Test(arguments: [
+    ("tcp", "pool: app", "", true), ("tcp", "pool: front", "", true), ("tcp", "pool: other", "", true),
+    ("http", "pool: app", "", false), ("http", "pool: other", "", false), ("tcp", "pool: app", "finish", false),
+    ("tcp", "pool: app", "reset", true),
+  ])
+  func `backups that a tcp listener can reach are reset by default`(
+    mode: String, target: String, written: String, resets: Bool
+  ) throws {
+    let read = try parse(
+      """
+      listeners: {db: {bind: ["*:5432"], mode: \(mode), \(target)}}
+      pools:
+        app:
+          servers: {a: 192.0.2.21:5432, b: {address: 192.0.2.22:5432, backup: yes}}
+          \(written.isEmpty ? "" : "on_failback: \(written)")
+        front: {servers: {a: 192.0.2.23:5432}, when_all_down: {pool: app}}
+        other: {servers: {a: 192.0.2.24:5432}}
+      """)
+    #expect(read.pools.map(\.onFailback) == [resets ? .reset : .finish, .finish, .finish])
+    #expect(read.advice.count { $0.contains("on_failback: finish") } == (resets && written.isEmpty ? 1 : 0))
+  }
+
+  @Test("in mode http, backups keep their connections unless on_failback says otherwise") func failback() throws {
     #expect(try pool("on_failback: reset").onFailback == .reset)
     #expect(try pool("on_failback: finish") == parse(web).pools[0] && parse(web).pools[0].onFailback == .finish)
     #expect(throws: (any Error).self) { try pool("on_failback: yes") }

@@ -2,6 +2,7 @@
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
 
 import pytest
 
@@ -67,3 +68,16 @@ def test_a_reload_that_replaces_the_server_takes_waiting_clients_along(site, por
         site.agent.write(CONFIGURATION.replace("SERVER", f"new: {site.servers[0].address}"))
         assert site.agent.afloat("reload").returncode == 0
     assert response.result().endswith("new")
+
+
+def test_a_tcp_client_waits_for_its_regular_server_instead_of_using_the_backup():
+    with Lan(nodes=1, backends=1) as lan, ThreadPoolExecutor(1) as thread, ExitStack() as ends:
+        host = lan.backends[0]
+        backup = ends.enter_context(closing(Server(host, plain(b"backup"), 8081)))
+        servers = f"regular: {host.address}:8080, spare: {{address: {backup.address}, backup: yes}}"
+        site = ends.enter_context(closing(start_with(lan, [], CONFIGURATION.replace("SERVER", servers))))
+        ends.callback(site.stop)
+        response = thread.submit(fetch, site, 81)
+        await_failures(site, 1)
+        ends.enter_context(closing(Server(host, plain(b"regular"))))
+        assert response.result().endswith("regular") and not backup.wires

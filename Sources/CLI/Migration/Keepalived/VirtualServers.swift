@@ -65,6 +65,8 @@ struct VirtualServers {
     }
     var pool = Mapping(["servers": servers, "check": check(lines), "balance": balance(lines)], comment: block.origin)
     pool["affinity"] = affinity(lines)
+    // keepalived removes its sorry server when a real one returns, which ends that server's connections.
+    pool["on_failback"] = lines.all("sorry_server").isEmpty ? nil : "reset"
     let name = draft.pools.add("lvs-\(block[1])-\(block[2])", .map(pool))
     let listener = Mapping(
       ["bind": .list(binds.map(\.yaml)), "mode": "tcp", "pool": .text(name)], comment: block.origin)
