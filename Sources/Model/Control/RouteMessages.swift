@@ -138,6 +138,9 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   }
 
   package var matchesServerName: Bool { match.testsServerName || exception.testsServerName }
+  package var testsPath: Bool {
+    [match, exception].contains { !$0.paths.isEmpty || !$0.pathPrefixes.isEmpty || !$0.pathPatterns.isEmpty }
+  }
   package var matchesCertificate: Bool { match.clientCertificate != nil || exception.clientCertificate != nil }
 
   /// Whether the route is an access rule: it has `auth`, responds with 4xx, or is locked.

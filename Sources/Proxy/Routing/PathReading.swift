@@ -1,4 +1,4 @@
-// Other ways in which servers read a path. A route with `auth` protects its paths in each of them.
+// Other ways in which servers read a path. Access rules and rate limits hold for their paths in each of them.
 
 internal import HTTP1
 

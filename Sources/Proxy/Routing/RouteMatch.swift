@@ -125,7 +125,8 @@ package struct RouteMatch: @unchecked Sendable {
 
   /// Whether some path would make the request match.
   package func mayMatch(_ request: RouteRequest, _ matcher: PatternMatcher) -> Bool {
-    conditions.indices.allSatisfy { place in
+    if !exceptions.contains(where: \.isOfPath), excepts(request, matcher) { return false }
+    return conditions.indices.allSatisfy { place in
       conditions[place].isOfPath || Self.all(.init(rebasing: conditions[place...place]), request, matcher) != .differs
     }
   }

@@ -19,7 +19,7 @@ ROUTES = """listeners:
       - {match: {host: example.org}, redirect: {to: "https://www.{host}{uri}"}}
       - {match: {host: old.example.org}, redirect: {to: "/new{path}", status: 308}}
       - name: admin
-        match: {path_prefix: /admin, not: {source: [198.51.100.0/24]}}
+        match: {host: www.example.org, path_prefix: /admin, not: {source: [198.51.100.0/24]}}
         respond: {status: 403, body: "only from inside\\n"}
       - match: {host: ["api.example.org", "*.api.example.org"], path_prefix: /v1}
         pool: api

@@ -26,7 +26,7 @@ listeners:
       - {match: {source: 203.0.113.66/32}, respond: {status: 403}}
       - {match: {not: {peer: 192.0.2.0/24}}, respond: {status: 403}}
       - {match: {path: /edge, peer: 192.0.2.0/24}, respond: {status: 204}}
-      - {match: {path: /rate}, respond: {}, rate_limit: {requests: 1, every: 1h}}
+      - {match: {path: /rate, method: PUT}, respond: {}, rate_limit: {requests: 1, every: 1h}}
       - {match: {path: /quiet}, respond: {}, log: no}
       - {match: {path_regex: "(?s)^/old/(.*)", query: {lang: de}}, redirect: {to: "/{1}?from={1}&q={query.q}&h={header.X-Text}"}}
       - {match: {path_regex: "(?s)^/img(.*)"}, pool: app, rewrite: {path: {template: "/files/{1}"}}}
@@ -102,7 +102,7 @@ def test_only_the_kept_headers_of_a_trusted_proxy_reach_the_server(ask):
 
 def test_clients_on_one_connection_have_their_own_rate_limits(site):
     wire = site.secure()
-    assert [get(wire, "/rate", f"X-Forwarded-For: 203.0.113.{host}\r\n")[0].status for host in (1, 2, 1)] == [200, 200, 429]
+    assert [get(wire, "/rate", f"X-Forwarded-For: 203.0.113.{host}\r\n", "PUT")[0].status for host in (1, 2, 1)] == [200, 200, 429]
 
 
 def test_status_warns_while_proxies_name_no_client(site):

@@ -57,6 +57,9 @@ struct RouteRecord {
   var protects = false
   /// It has `auth`, or responds with 401 or 403. A 404 may only hide one name of a public file.
   var restrictsAccess = false
+  /// It refuses certain paths with 4xx. A 410 only says that a page is gone.
+  var deniesPaths: Bool = false
+  var allowList: AllowList?
   /// It protects, and tests a header.
   var guardsByHeader = false
   /// It tests a header under `not`.
@@ -133,9 +136,11 @@ struct RouteBuilder {
       let cut = Set((route.responseFields.remove + route.responseFields.set.map(\.name)).map { $0.lowercased() })
       let head = PreparedAnswer.head(status, body, fields) { cut.contains($0.lowercased()) }
       record.action = .respond(head: memory.text(head), body: memory.text(body))
+      record.deniesPaths = route.protects && route.testsPath && status != 410
       record.restrictsAccess = status == 401 || status == 403 || status == 503 && route.protects
     }
     record.protects = route.protects
+    record.allowList = listener.allowList(of: route)
     if route.auth != nil { record.restrictsAccess = true }
     record.guardsByHeader = route.match.testsHeader && record.protects
     record.exceptsByHeader = route.exception.testsHeader

@@ -95,7 +95,7 @@ extension Worker {
   }
 
   /// Whether the source, or the value of a field, has sent too much; answered then.
-  private mutating func isOverRate(
+  mutating func isOverRate(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
   ) -> Bool {
     if client.pointee.isVisit { return false }

@@ -27,6 +27,8 @@ struct ExchangeLayers {
   var auth = AuthState.none
   /// The request came by plain HTTP, and is served only because its redirect to HTTPS waits for a certificate.
   var awaitsCertificate = false
+  /// The request is behind `auth` or an allow-list, so shared caches must not keep its response.
+  var isPrivate: Bool = false
   /// The client's head, while it waits for admission.
   var head = Buffer()
   /// The connection's `lastServer` during that time.

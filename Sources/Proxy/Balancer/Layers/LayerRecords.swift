@@ -22,8 +22,12 @@ struct ListenerLayers {
   /// The listener or one of its routes compresses.
   let compresses: Bool
   let matchesCertificates: Bool
-  /// Each route's match for the paths of `PathReading`; empty unless a route has `auth`.
+  /// Each route's match for the paths of `PathReading`; empty unless a spelling could evade an access rule or a rate limit.
   let lenientMatches: UnsafeBufferPointer<RouteMatch>
+  /// A spelling could evade an access rule, or a rate limit.
+  let protects: Bool
+  let limitsRates: Bool
+  let hasAllowList: Bool
   /// That of its first route with `cache`. A request on any route may change a page.
   let cache: UnsafePointer<CacheRecord>?
 }

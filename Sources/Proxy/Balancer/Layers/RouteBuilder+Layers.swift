@@ -19,14 +19,19 @@ extension RouteBuilder {
     let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
     let readsForwarded = listener.forwardedClient != nil || listener.forwardedKeep != nil
     let cache = listener.routes.first { $0.cache != nil }.flatMap { self.cache(of: $0, in: listener, requestLines: []) }
-    guard !auths.isEmpty || matchesCertificates || listener.compresses || readsForwarded || cache != nil else {
-      return nil
-    }
-    var (reserved, matches): (Set<String>, [RouteMatch]) = (auths.isEmpty ? [] : Set(Self.pathOverrides), [])
+    // Where no route reads the path or the host, all spellings take the same route.
+    let readsTarget: Bool = listener.routes.contains { $0.testsPath || !($0.match.hosts + $0.exception.hosts).isEmpty }
+    let protects: Bool = !auths.isEmpty || readsTarget && listener.routes.contains(where: \.protects)
+    let limits: Bool = readsTarget && listener.routes.contains { $0.rateLimit != nil }
+    let hasAllowList: Bool = listener.routes.contains { listener.allowList(of: $0) != nil }
+    guard protects || limits || hasAllowList || matchesCertificates || listener.compresses || readsForwarded
+        || cache != nil
+    else { return nil }
+    var (reserved, matches): (Set<String>, [RouteMatch]) = (protects ? Set(Self.pathOverrides) : [], [])
     for case .forward(_, _, let copy) in auths { reserved.formUnion(copy) }
     // A client's own credentials claim no identity, and other routes may need them.
     reserved.remove("authorization")
-    for route in listener.routes where !auths.isEmpty {
+    for route in listener.routes where protects || limits {
       matches.append(
         RouteMatch(
           conditions: try conditions(route.match.lenient, route.name, ignoresCase: true),
@@ -40,7 +45,8 @@ extension RouteBuilder {
       signInPools: memory.keep(try signInPools(of: listener).map(slot)),
       compression: listener.compress.map(rule), compresses: listener.compresses,
       matchesCertificates: matchesCertificates,
-      lenientMatches: memory.keep(matches), cache: cache)
+      lenientMatches: memory.keep(matches), protects: protects, limitsRates: limits, hasAllowList: hasAllowList,
+      cache: cache)
     return memory.keep([layers]).baseAddress
   }
 

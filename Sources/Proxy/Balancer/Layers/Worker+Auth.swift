@@ -9,15 +9,17 @@ internal import Templates
 extension Worker {
   /// True: the request has been answered, or waits for admission.
   mutating func stoppedByAuth(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
-    if evadesProtection(request, client), isOfRestrictedSite(request, client) {
+    let protects: Bool = listenerLayers(client)?.pointee.protects == true
+    if protects, evadedRoute(request, client, among: .accessRules) != nil, isOfRestrictedSite(request, client) {
       refuse(index, client, request.head, count, status: 400, "the path is ambiguous")
       return true
     }
     // Some servers decode a host, or take the first name of a list.
-    if listenerLayers(client)?.pointee.lenientMatches.isEmpty == false,
-      request.head.host.text(of: receiveStart).contains(where: Text("%,;").contains)
-    {
+    if protects, request.head.host.text(of: receiveStart).contains(where: Text("%,;").contains) {
       refuse(index, client, request.head, count, status: 400, "the host is ambiguous")
+      return true
+    }
+    if listenerLayers(client)?.pointee.limitsRates == true, exceedsEvadedLimit(index, client, request, count) {
       return true
     }
     if client.pointee.exchange.layers?.pointee.awaitsCertificate == true, leadsToSignIn(client) {
@@ -26,6 +28,7 @@ extension Worker {
     }
     guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee else { return false }
     let layers = layers(of: client)
+    layers.pointee.isPrivate = true
     if layers.pointee.auth == .admitted(auth.identity) { return false }
     buffers.give(&layers.pointee.user)
     buffers.give(&layers.pointee.copiedLines)
@@ -55,32 +58,36 @@ extension Worker {
     let (own, pool) = (route(of: client), client.pointee.exchange.pool)
     func isOwn(_ other: PoolSlot) -> Bool { other == pool || own?.pointee.hasPool { $0 == other } == true }
     return snapshot.listeners[Int(client.pointee.listener)].routes.contains {
-      $0.restrictsAccess && $0.match.coversHost(of: request) || $0.auth != nil && $0.hasPool(where: isOwn)
+      ($0.restrictsAccess || $0.deniesPaths) && $0.match.coversHost(of: request)
+        || $0.auth != nil && $0.hasPool(where: isOwn)
     }
   }
 
-  /// Whether the server may take this path for one that another route protects or denies.
-  private func evadesProtection(_ request: RouteRequest, _ client: Client) -> Bool {
+  /// The place of another route that guards a path which the server may take this one for.
+  @inline(never)
+  func evadedRoute(_ request: RouteRequest, _ client: Client, among guards: RouteGuard) -> Int? {
     // The balancer's own responses read the path as the routes do.
     guard let matches = listenerLayers(client)?.pointee.lenientMatches, !matches.isEmpty,
       client.pointee.exchange.pool.exists
-    else { return false }
+    else { return nil }
     let (routes, own) = (snapshot.listeners[Int(client.pointee.listener)].routes, Int(client.pointee.exchange.route))
     let sent = request.path.sent.isEmpty ? Text("/") : request.path.sent.text(of: receiveStart)
     for reading in PathReading.allCases.prefix(PathReading.isUnusual(sent) ? .max : 1) {
-      guard let path = reading.read(sent, into: targetArea) else { return mayBeProtected(request, client, matches) }
+      guard let path = reading.read(sent, into: targetArea) else {
+        return possibleGuard(request, client, matches, guards)
+      }
       var (whole, stem) = (request, request)
       (whole.path.text, stem.path.text) = (path, PathReading.stem(of: path) ?? .empty)
       var leavesScriptOpen = false
       // Other open routes would not get this request, so they exempt nothing.
-      for place in routes.indices where place == own || routes[place].protects {
+      for place in routes.indices where place == own || guards.includes(routes[place]) {
         // npm asks for /@scope%2fname, which a route for /@scope is meant to take from a catch-all.
         if reading == .encodedSlashes, place != own, !routes[place].match.looksAtPath { continue }
         if place != own, own >= 0, routes[own].isAsStrict(as: routes[place]) { continue }
         if !leavesScriptOpen, matches[place].verdict(on: whole, patternMatcher) != .differs {
-          guard place == own else { return true }
+          guard place == own else { return place }
           leavesScriptOpen = ignoresScript(whole, stem) { matches[own].verdict(on: $0, patternMatcher) != .differs }
-          if !leavesScriptOpen || laterRouteOpens(request, whole, stem, client, matches) { break }
+          if !leavesScriptOpen || laterRouteOpens(request, whole, stem, client, matches, guards) { break }
         }
         guard place != own, !stem.path.text.isEmpty else { continue }
         // Without its slash, `/public/` would escape an exception for `^/public/`.
@@ -89,21 +96,21 @@ extension Worker {
         {
           continue
         }
-        if matches[place].verdict(on: stem, patternMatcher) != .differs { return true }
+        if matches[place].verdict(on: stem, patternMatcher) != .differs { return place }
       }
     }
-    return false
+    return nil
   }
 
   /// Whether the request would also reach its pool without the routes that ignore its script.
   private func laterRouteOpens(
     _ request: RouteRequest, _ whole: RouteRequest, _ stem: RouteRequest, _ client: Client,
-    _ matches: UnsafeBufferPointer<RouteMatch>
+    _ matches: UnsafeBufferPointer<RouteMatch>, _ guards: RouteGuard
   ) -> Bool {
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     for place in routes.indices.dropFirst(Int(client.pointee.exchange.route) + 1) {
       func holds(_ reading: RouteRequest) -> Bool { matches[place].verdict(on: reading, patternMatcher) != .differs }
-      if routes[place].protects {
+      if guards.includes(routes[place]) {
         if holds(whole) || holds(stem) { return false }
       } else if routes[place].hasPool(where: { $0 == client.pointee.exchange.pool }),
         routes[place].match.verdict(on: request, patternMatcher) == .matches, holds(whole),
@@ -136,15 +143,15 @@ extension Worker {
     return route.pointee.match.verdict(on: sent, patternMatcher) != .differs
   }
 
-  /// Whether any path could lead this request to a route that protects it.
-  private func mayBeProtected(_ request: RouteRequest, _ client: Client, _ matches: UnsafeBufferPointer<RouteMatch>)
-    -> Bool
-  {
+  /// The place of the first guard that some path could lead this request to.
+  private func possibleGuard(
+    _ request: RouteRequest, _ client: Client, _ matches: UnsafeBufferPointer<RouteMatch>, _ guards: RouteGuard
+  ) -> Int? {
     for (place, route) in snapshot.listeners[Int(client.pointee.listener)].routes.enumerated() {
-      if route.protects, matches[place].mayMatch(request, patternMatcher) { return true }
+      if guards.includes(route), matches[place].mayMatch(request, patternMatcher) { return place }
       if place == client.pointee.exchange.route, !route.match.looksAtPath { break }
     }
-    return false
+    return nil
   }
 
   /// Keeps the `count` bytes of the receive area. Nothing more is read from the client until `resumeAfterAuth`.
@@ -194,6 +201,13 @@ extension Worker {
       if status != 0 { counters.listeners[listener].layers.authFailed.increase() }
     }
   }
+}
+
+/// The routes that hold for every spelling of their paths.
+enum RouteGuard {
+  case accessRules, rateLimits
+
+  fileprivate func includes(_ route: RouteRecord) -> Bool { self == .accessRules ? route.protects : route.rate != nil }
 }
 
 extension RouteRecord {

@@ -66,12 +66,26 @@ extension Worker {
   @inline(never)
   mutating func stoppedByLayers(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
     if stoppedByAuth(index, client, request, count) { return true }
+    if listenerLayers(client)?.pointee.hasAllowList == true, passesAllowList(request, client) {
+      layers(of: client).pointee.isPrivate = true
+    }
     if !request.head.method.isSafe { noteChange(client, request.head) }
     guard let route = route(of: client), let own = route.pointee.layers else { return false }
     client.pointee.exchange.pool = stickySide(client, request.head) ?? pool(of: route.pointee, for: request.source)
     if refusedByTemplates(index, client, request, count, own) { return true }
     if let cache = own.pointee.cache { beginCache(client, request, cache) }
     return false
+  }
+
+  /// Another spelling of a limited path uses up that limit. A refusal could hit the application's true path, such as `/login/`.
+  @inline(never)
+  mutating func exceedsEvadedLimit(
+    _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int
+  ) -> Bool {
+    guard let place = evadedRoute(request, client, among: .rateLimits), place != client.pointee.exchange.route,
+      let rate = snapshot.listeners[Int(client.pointee.listener)].routes[place].rate
+    else { return false }
+    return isOverRate(index, client, request.head, count, rate)
   }
 
   /// Adds the layers' part to the head for the server, after the route's fixed edits.
@@ -103,7 +117,9 @@ extension Worker {
       head.append(lines)
     }
     // The application does not know of the session cookie, and a shared cache must not pass it to other users.
-    if isOfRoute && !lines.isEmpty { head.forbidSharedCaching() }
+    if isOfRoute && (!lines.isEmpty || layers.pointee.isPrivate && !head.hasCacheDirective("public")) {
+      head.forbidSharedCaching()
+    }
     if !isOfRoute && head.status != 101 { applyRefusalRules(client, to: &head) }
     return head
   }
@@ -137,6 +153,16 @@ extension Worker {
 }
 
 extension HeadEditor {
+  fileprivate func hasCacheDirective(_ directive: StaticString) -> Bool {
+    for field in fields where field.name.spells("cache-control") {
+      var rest: Text = field.value
+      while !rest.isEmpty {
+        if rest.take(upTo: ",").spells(directive) { return true }
+      }
+    }
+    return false
+  }
+
   /// Caches prefer their own headers, such as CDN-Cache-Control (RFC 9213), to Cache-Control.
   fileprivate mutating func forbidSharedCaching() {
     func overrides(_ name: Text) -> Bool {
@@ -149,6 +175,7 @@ extension HeadEditor {
     if first("surrogate-control") != nil {
       add("no-store", toList: "surrogate-control", orLine: "Surrogate-Control: no-store\r\n")
     }
+    if hasCacheDirective("private") { return }
     add("private", toList: "cache-control", orLine: "Cache-Control: private\r\n")
   }
 }

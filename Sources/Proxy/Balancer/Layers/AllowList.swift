@@ -1,0 +1,68 @@
+// Recognises the requests that only listed clients may make. A shared cache in front would pass their responses on to everybody.
+
+internal import Control
+internal import HTTP1
+internal import Primitives
+internal import Routing
+
+/// The part that a route plays in an allow-list.
+enum AllowList {
+  /// An access rule with the clients under `not`.
+  case refusesOthers
+  /// The route serves the clients, and a later access rule may take the others.
+  case servesListed
+  /// The same on a listener that has only 404 for the others.
+  case servesOnlyListed
+}
+
+extension ListenerConfiguration {
+  func allowList(of route: RouteConfiguration) -> AllowList? {
+    let clients: RouteConfiguration.Match = route.protects ? route.exception : route.match
+    let hasAddresses: Bool = !clients.sourceFiles.isEmpty || clients.sources.contains { $0.length > 0 }
+    // A rule that admits the connection itself to a whole site admits a CDN with all its visitors, or has no cache in front.
+    let namesVisitors: Bool = hasAddresses && (forwardedClient != nil || !proxyBinds.isEmpty)
+    guard namesVisitors || route.testsPath && (hasAddresses || clients.clientCertificate != nil) else { return nil }
+    if route.protects { return .refusesOthers }
+    let hasDefault: Bool = !pool.isEmpty || routes.contains { $0.match.isEmpty && $0.exception.isEmpty }
+    return hasDefault ? .servesListed : .servesOnlyListed
+  }
+}
+
+extension Worker {
+  /// The request has its route, or the listener's pool.
+  @inline(never)
+  func passesAllowList(_ request: RouteRequest, _ client: Client) -> Bool {
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
+    let own: Int = client.pointee.exchange.route < 0 ? routes.count : Int(client.pointee.exchange.route)
+    let role: AllowList? = route(of: client)?.pointee.allowList
+    if role == .servesOnlyListed { return true }
+    for place in 0..<(role == .servesListed ? routes.count : min(own, routes.count)) {
+      // Other clients go on to the first later route that takes them.
+      if place > own, routes[place].allowList == nil,
+        routes[place].match.verdict(on: request, patternMatcher) != .differs
+      {
+        if routes[place].protects || !routes[place].match.looksAtClient { return routes[place].protects }
+      }
+      let isLaterRule: Bool = place > own && routes[place].protects && routes[place].match.exceptions.isEmpty
+      guard routes[place].allowList == .refusesOthers || isLaterRule else { continue }
+      if holdsForOthers(routes[place].match, request) { return true }
+      guard let matches = listenerLayers(client)?.pointee.lenientMatches, place < matches.count,
+        routes[place].match.looksAtPath
+      else { continue }
+      let sent: Text = request.path.sent.isEmpty ? Text("/") : request.path.sent.text(of: receiveStart)
+      for reading in PathReading.allCases.prefix(PathReading.isUnusual(sent) ? .max : 1) {
+        guard let path = reading.read(sent, into: targetArea) else { return true }
+        var (whole, stem): (RouteRequest, RouteRequest) = (request, request)
+        (whole.path.text, stem.path.text) = (path, PathReading.stem(of: path) ?? path)
+        if holdsForOthers(matches[place], whole) || holdsForOthers(matches[place], stem) { return true }
+      }
+    }
+    return false
+  }
+
+  @inline(never)
+  private func holdsForOthers(_ match: RouteMatch, _ request: RouteRequest) -> Bool {
+    RouteMatch(conditions: match.conditions, exceptions: .init(start: nil, count: 0))
+      .verdict(on: request, patternMatcher) != .differs
+  }
+}
