@@ -50,6 +50,7 @@ struct CheckCommand: ParsableCommand {
         path: file, mayLackKeys: true, read: Self.read, networks: NetlinkConnection.ownNetworks)
       let configuration = loaded.configuration
       try configuration.refuseUnusable(file: file, program: Files.faultOfProgram, group: Files.faultOfGroup)
+      try configuration.refuseVoidAccessRules(file: file)
       let ofCertificates = try configuration.checkCertificates(file: file, mayLackFiles: true)
       let ofUpdates =
         (configuration.dns?.update).flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []

@@ -137,7 +137,8 @@ struct ImportCommand: ParsableCommand {
       return ["afloat: the files contain no frontend and no VRRP instance that Afloat can run"]
     }
     do {
-      _ = try Configuration.parse(Array(yaml.utf8), file: output ?? "afloat.yaml")
+      let file: String = output ?? "afloat.yaml"
+      try Configuration.parse(Array(yaml.utf8), file: file).refuseVoidAccessRules(file: file)
       return []
     } catch {
       return ["afloat: the generated configuration needs these corrections:"] + error.lines

@@ -157,7 +157,9 @@ package struct Doctor: Sendable {
         + loaded.configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + loaded.configuration.networkWarnings(NetlinkConnection.ownNetworks())
       findings += warnings.map {
-        Finding(.configuration, loaded.configuration.advice.contains($0) ? .note : .warning, $0)
+        loaded.configuration.voidAccessRules[$0] != nil
+          ? Finding(.configuration, .failure, $0)
+          : Finding(.configuration, loaded.configuration.advice.contains($0) ? .note : .warning, $0)
       }
       findings += FenceLook.warnings(for: loaded.configuration).map { Finding(.firewall, .warning, $0) }
       return loaded

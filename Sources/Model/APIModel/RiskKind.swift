@@ -24,6 +24,7 @@ package enum RiskVerdict: Equatable, Sendable {
 package enum RiskKind: CaseIterable, Sendable {
   case poolEmptied, overrideLost, addressInUse, cloudUnreadable, addressMissing, serviceBroken, serviceUnready,
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
+    accessRuleVoid,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered, runUnderWay, runLost
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
     tunnelBroken, sharedTunnelBroken, connectionsReset, someConnectionsReset, leaderLacks, successorInDoubt,
@@ -106,7 +107,11 @@ package enum RiskKind: CaseIterable, Sendable {
     case .fileEmptied:
       Row(
         "A password file or an address list that is in use has no entries left.",
-        needsForce: [.apply, .applyWithoutTrial, .rollback], warns: [.reload])
+        needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
+    case .accessRuleVoid:
+      Row(
+        "The file has a void access rule that the running configuration lacks.",
+        needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .filesUnusable:
       Row(
         "A `static` root is missing or unreadable, or a certificate is unusable.",

@@ -133,8 +133,8 @@ package struct Configuration: Equatable, Sendable {
   package var warningSubjects: [String: Condition.Subject] = [:]
   /// Those warnings that a correct file can have too. They change no exit status.
   package var advice: [String] = []
-  /// Those warnings that concern a void access rule, each with its listener.
-  package var voidAccessRules: [String: Condition.Subject] = [:]
+  /// Those warnings that concern a void access rule.
+  package var voidAccessRules: [String: VoidAccessRule] = [:]
 
   /// The file has a key that only matters with servers of a zone.
   package var expectsServers: Bool {

@@ -96,6 +96,8 @@ package struct AddressFile: Sendable {
   private(set) var widest: AddressPrefix?
   /// The widest few entries whose address has bits beyond its prefix, as in a line that was cut.
   private(set) var misfits: [(line: Int, entry: AddressPrefix)] = []
+  /// The first line with a further address after its `;`.
+  private(set) var lineWithSeveral: Int?
 
   /// `room` is the number of entries that it may have.
   package init(path: String, room: Int = maximumEntryCount, read: ReadFile) {
@@ -129,16 +131,16 @@ package struct AddressFile: Sendable {
     var networks: [AddressPrefix] = []
     // The generic algorithms of collections would take seconds for a long list.
     while place < text.count, errors.count < Self.maximumErrorCount {
-      var (start, end, isComment) = (place, place, false)
-      while place < text.count, case let byte = text[place], byte != 10 {
-        if byte == UInt8(ascii: "#") || byte == UInt8(ascii: ";") { isComment = true }
-        if byte > 32, !isComment { (start, end) = (start == end ? place : start, place + 1) }
+      number += 1
+      let entry = Self.field(of: text, at: &place)
+      while !entry.isEmpty, lineWithSeveral == nil, place < text.count, text[place] == UInt8(ascii: ";") {
         place += 1
+        if Self.network(Self.field(of: text, at: &place)) != nil { lineWithSeveral = number }
       }
-      (place, number) = (place + 1, number + 1)
-      if start == end { continue }
-      let entry = text[start..<end]
-      guard let network = entry.count <= Self.longestEntry ? Self.network(entry) : nil else {
+      while place < text.count, text[place] != 10, text[place] != 13 { place += 1 }
+      place += place + 1 < text.count && text[place] == 13 && text[place + 1] == 10 ? 2 : 1
+      if entry.isEmpty { continue }
+      guard let network = Self.network(entry) else {
         errors.append(
           "\(list.path):\(number): this line is not an address or a network "
             + "(write one on each line, such as 192.0.2.7, 198.51.100.0/24 or 2001:db8::/32)")
@@ -153,6 +155,18 @@ package struct AddressFile: Sendable {
     return networks
   }
 
+  /// Advances to the next `#`, `;` or line end, and returns the text on the way without the blanks around it.
+  private static func field(of text: [UInt8], at place: inout Int) -> ArraySlice<UInt8> {
+    var (start, end): (Int, Int) = (place, place)
+    while place < text.count, case let byte = text[place], byte != 10, byte != 13, byte != UInt8(ascii: "#"),
+      byte != UInt8(ascii: ";")
+    {
+      if byte > 32 { (start, end) = (start == end ? place : start, place + 1) }
+      place += 1
+    }
+    return text[start..<end]
+  }
+
   private mutating func note(_ misfit: AddressPrefix, line: Int) {
     let place: Int = misfits.firstIndex { $0.entry.length > misfit.length } ?? misfits.count
     misfits.insert((line, misfit), at: place)
@@ -160,6 +174,7 @@ package struct AddressFile: Sendable {
   }
 
   private static func network(_ entry: ArraySlice<UInt8>) -> AddressPrefix? {
+    guard entry.count <= longestEntry else { return nil }
     var slash = entry.startIndex
     while slash < entry.endIndex, entry[slash] != UInt8(ascii: "/") { slash += 1 }
     guard let address = IPAddress(String(decoding: entry[entry.startIndex..<slash], as: UTF8.self)) else { return nil }

@@ -95,7 +95,7 @@ extension Reader {
   }
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
-    if problems.isEmpty { Lint.addWarnings(to: &configuration, exemptRoutes: references.exemptRoutes) }
+    if problems.isEmpty { Lint.addWarnings(to: &configuration, references) }
     let advice: [String] = configuration.cacheAdvice
     configuration.advice += advice
     configuration.warnings += advice + remarks

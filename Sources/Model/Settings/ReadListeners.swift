@@ -24,6 +24,7 @@ extension Reader {
     var listeners: [ListenerConfiguration] = []
     var tlsFields: [String: Field] = [:]
     for (name, entry) in entries {
+      references.listenerPositions[name] = entry.keyPosition
       var proxyBinds: [Int] = []
       guard let fields = self.fields(entry, Self.listenerKeys, shape: "{bind: [\"*:80\"], pool: app}") else { continue }
       let modes: KeyValuePairs<String, ProxyMode?> = ["http": .http, "tcp": .tcp, "direct": nil]

@@ -42,6 +42,7 @@ extension Reader {
           ])
       }
       let name = routeName(fields["name"], default: "\(listener.name)/\(index)", &references)
+      references.routePositions[name] = item.position
       var route = RouteConfiguration(name: name, action: .pool(""))
       let count = problems.count
       if let match = fields["match"] { readMatch(match, isTCP: isTCP, into: &route) }

@@ -354,6 +354,9 @@ struct References {
   var witnesses: Set<String> = []
   /// The names of the routes with `exempt: yes`.
   var exemptRoutes: Set<String> = []
+  /// Both by name.
+  var listenerPositions: [String: Position] = [:]
+  var routePositions: [String: Position] = [:]
   var hasCluster = false
   /// In a cluster that spans sites: `dns` is being read for the member at this site.
   var site: String?

@@ -35,9 +35,17 @@ import Testing
       "\u{feff}192.0.2.7\r\n# Büro\r\n\r\n\t198.51.100.0/24 ; SBL1 \r\n2001:db8::/32#a\r\n::ffff:203.0.113.9\r\n::ffff:0:0/96"
     let expected = ["192.0.2.7/32", "198.51.100.0/24", "2001:db8::/32", "203.0.113.9/32", "::ffff:0:0/96"]
     let utf16: [UInt8] = text.utf16.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] }
-    for bytes in [Array(text.utf8), utf16, Array(text.utf8) + [35, 0xfc]] {
+    for bytes in [Array(text.utf8), utf16, Array(text.utf8) + [35, 0xfc], text.utf8.filter { $0 != 10 }] {
       #expect(try load(bytes).addressLists[0].networks.map(\.description) == expected)
     }
+  }
+
+  @Test(arguments: [
+    ("192.0.2.1;192.0.2.2;192.0.2.3", true), ("192.0.2.1; typo; 2001:db8::/32 # all", true), ("; 192.0.2.1", false),
+    ("192.0.2.1 ; SBL1", false), ("192.0.2.1 # old; 192.0.2.2", false), ("192.0.2.1 ; 192.0.2.2 has left", false),
+  ]) func `addresses after a semicolon void the rule`(_ line: String, _ isVoid: Bool) throws {
+    let messages = try load(Array("198.51.100.7\r\n\(line)\r\n".utf8)).voidAccessRules.keys
+    #expect(messages.map { $0.contains("/e/list:2: the addresses after ;") } == (isVoid ? [true] : []))
   }
 
   @Test func `errors name the file and the line, and repeat no text`() {

@@ -1,6 +1,5 @@
 // Settings that load but do something else: each gets a warning with the right spelling, and legitimate ones get none.
 
-import APIModel
 import Settings
 import Testing
 
@@ -24,7 +23,7 @@ import Testing
 
   private func expectOne(_ configuration: Configuration, _ words: String, isVoid: Bool) {
     #expect(configuration.warnings.count == 1 && configuration.warnings[0].contains(words), "\(configuration.warnings)")
-    #expect(Array(configuration.voidAccessRules.values) == (isVoid ? [.listener("web")] : []))
+    #expect(configuration.voidAccessRules.values.map(\.listener) == (isVoid ? ["web"] : []))
   }
 
   private static let missingConditions: [(String, String)] = [
@@ -384,6 +383,14 @@ import Testing
     let configuration = try file("match: {path: [\(paths)]}, pool: app", "match: {path: /admin/*}, \(Self.deny)")
     #expect(configuration.voidAccessRules.count == 1 && configuration.warnings.count == 41)
     #expect(configuration.warnings.last?.hasPrefix("61 more") == true)
+  }
+
+  @Test func `a void rule is an error at its route, and only a new one stops a change`() throws {
+    let (void, other) = ("match: {path: /admin/*}, \(Self.deny)", "match: {path: /a}, respond: {}")
+    let error = #expect(throws: SettingsError.self) { try file(void).refuseVoidAccessRules(file: "a") }
+    #expect(error?.lines.first?.hasPrefix("a:1:44: an access rule is void: route web/0") == true)
+    #expect(try file(other, void).voidAccessRules(since: file(void)) == [])
+    #expect(try file(void).voidAccessRules(since: file(other)).count == 1)
   }
 
   @Test(arguments: Samples.names) func noSampleHasAVoidRule(_ name: String) throws {

@@ -54,9 +54,10 @@ def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
     write_users(cluster, "ann")
     text = cluster.text.replace("pool: app}", "routes: [{match: {path_prefix: /doc}, static: {root: /usr/share}}, {pool: app}]}")
     void = text.replace("routes: [", "routes: [{match: {path: /admin/*}, auth: {basic: file:users}, pool: app}, ")
+    assert "an access rule is void" in refused(cluster.apply(void, "--watch", "0"))
     # The second run changes nothing, and must still warn.
     for _ in range(2):
-        done = cluster.apply(void, "--watch", "0")
+        done = cluster.apply(void, "--watch", "0", "--force")
         assert done.returncode == 0 and "write path_prefix: /admin" in done.stdout + done.stderr, done
     assert "access_rule_void" in cluster.codes("n1")
     succeeded(cluster.apply(text, "--watch", "0"))

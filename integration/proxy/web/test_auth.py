@@ -40,7 +40,7 @@ listeners:
       - {match: {path_regex: "^/pub/([^/.]+)$$"}, pool: app, rewrite: {path: {template: "/files/{1}"}}}
       - {match: {path_regex: "^/names/.*[^a-z. ]"}, respond: {status: 403}}
       - {match: {path: [/f/a/index.html, /f/b/, /f/r.txt, /f/s.txt.gz]}, auth: {basic: "file:$dir/users"}, static: {root: $dir}}
-      - {match: {path_prefix: /f/c, source: 0.0.0.0/0, not: {path: /f/c/}}, respond: {status: 403}}
+      - {match: {path_prefix: /f/c, source: [0.0.0.0/0, "::/0"], not: {path: /f/c/}}, respond: {status: 403}}
       - {match: {path_regex: "^/f/d/.*[.]html$$"}, respond: {status: 403}}
       - {match: {path: /f/e/index.html, header: {X-Outside: "1"}}, respond: {status: 403}}
       - {match: {path: /f/g/index.html, source: 203.0.113.0/24}, static: {root: $dir}}
@@ -50,7 +50,7 @@ listeners:
       - {match: {path_prefix: /f}, static: {root: $dir}, compress: yes}
       - {match: {path: /office, not: {header: {X-Outside: "1"}}}, pool: app}
       - {match: {path: /office}, auth: {basic: "file:$dir/users"}, pool: app}
-      - {match: {path: /hop, not: {header: {Keep-Alive: "1"}}}, pool: app}
+      - {match: {path: /hop, not: {header: {TE: trailers}}}, pool: app}
       - {match: {path: /inside, header: {X-Outside: "1"}}, respond: {status: 403}}
       - {match: {path: /limited}, auth: {forward: {pool: gate, path: /, copy: [Remote-User]}}, pool: app,
          rate_limit: {per: header Remote-User, requests: 1, every: 1h},
@@ -321,17 +321,6 @@ def test_an_unusable_file_locks_its_routes_but_lets_the_agent_start(fresh):
     with invariant():
         assert get(fresh.connect(80), "/", "Authorization: Basic YTpi\r\n")[0].status == 401
     assert "admit nobody" in str(fresh.agent.query("status")["reasons"])
-
-
-def test_a_void_rule_degrades_the_status_until_it_is_corrected(fresh):
-    text = 'listeners: {web: {bind: ["*:80"], routes: [{match: {path: /admin/*}, respond: {status: 403}}, {respond: {}}]}}'
-    status = fresh.start(text).agent.query("status")
-    void = [(one["severity"], one["subject"]) for one in status["conditions"] if one["code"] == "access_rule_void"]
-    assert status["verdict"] == "DEGRADED" and void == [("degraded", "listener/web")]
-    assert "write path_prefix: /admin" in fresh.agent.afloat("reload").stdout
-    fresh.reload(text.replace("path: /admin/*", "path_prefix: /admin"))
-    assert "access_rule_void" not in fresh.agent.afloat("status", "--json").stdout
-    assert get(fresh.connect(80), "/admin/users")[0].status == 403
 
 
 def test_no_password_is_asked_while_the_certificate_is_awaited(fresh):

@@ -144,8 +144,8 @@ struct Verdict {
     var seen: Set<String> = []
     for (code, subject, messages) in groups {
       for message in messages where seen.insert(message).inserted {
-        if let listener = configuration.voidAccessRules[message] {
-          add(.accessRuleVoid, listener, message)
+        if let rule = configuration.voidAccessRules[message] {
+          add(.accessRuleVoid, .listener(rule.listener), message)
         } else {
           add(code, configuration.warningSubjects[message] ?? subject, message)
         }

@@ -202,7 +202,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   }
 
   private func risks(of reload: Reload, _ judge: RiskJudge) async -> [Risk] {
-    let own: [Risk] = await parts.risks(of: .load(reload))
+    var own: [Risk] = reload.configuration.voidAccessRules(since: reload.before).map { Risk(.accessRuleVoid, $0) }
+    own += await parts.risks(of: .load(reload))
     guard judge.command == .reload, !reload.needsRestart else { return own }
     var change: ConfigurationChange = ConfigurationChange(from: reload.before, to: reload.configuration)
     change.keys = reload.plan.elector?.keys

@@ -24,6 +24,10 @@ struct StartingFile {
       text.bytes != (try? own.get())?.contents?.bytes, var accepted = try? Self(options, text: text, isBare: false)
     else {
       self = try own.get()
+      // A first start takes no site down. With `apply`, the file is the one that the other members run.
+      if options.checkOnly || (try? history.entries().isEmpty) == true && loaded.configuration.cluster?.apply != true {
+        try loaded.configuration.refuseVoidAccessRules(file: options.configurationFile)
+      }
       return
     }
     switch own {
@@ -63,6 +67,7 @@ struct StartingFile {
       try accepted.review(for: .pools, options, features).pools, review.pools
     )
     let emptied = EmptiedPools(from: filledBefore, to: filledAfter, switches: [], orders: [], isStart: true)
+    found += after.voidAccessRules(since: before)
     return found + review.errors + emptied.risks.map { "\($0.cause) (\($0.remedy))" }
   }
 

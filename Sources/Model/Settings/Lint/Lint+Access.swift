@@ -12,9 +12,13 @@ extension Lint {
   /// No organisation has a network with a shorter prefix.
   static let lengthOfLargestOwner: Int = 8
 
-  mutating func review(_ listener: ListenerConfiguration) {
+  mutating func review(_ listener: ListenerConfiguration, _ references: References) {
+    position = references.listenerPositions[listener.name] ?? position
+    subject = "forwarded"
     reviewTrust(of: listener)
     for (place, route) in listener.routes.enumerated() {
+      position = references.routePositions[route.name] ?? position
+      subject = route.conditions.joined(separator: "\n")
       reviewConditions(at: place, of: listener)
       reviewOrder(at: place, of: listener)
       reviewNetworks(at: place, of: listener)

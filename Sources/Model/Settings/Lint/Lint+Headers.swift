@@ -45,7 +45,8 @@ extension Lint {
           let fact = "is compared as the client spells it, with any case and port"
           all.append((key, .missing(field.name, fact, "match the name with `host`")))
         }
-        guard Self.addressHeaders.contains(name) else { continue }
+        // "^" only tests that the header is there.
+        guard Self.addressHeaders.contains(name), field.values != ["^"] else { continue }
         let trust = listener.forwardedTrust
         let hasProxies = listener.trustsProxies && trust.allSatisfy { $0.length > Self.lengthOfEverybody }
         // The balancer accepts this header only from the proxies, which overwrite it.

@@ -1,7 +1,6 @@
 // Warns of settings that load, but do something else than their author probably meant. Most are spellings of other proxies.
-// A finding changes no behaviour. If it makes an access rule void, the agent reports that as a condition.
+// A finding changes no behaviour. If it makes an access rule void, it is an error.
 
-internal import APIModel
 import Control
 import Primitives
 
@@ -9,10 +8,12 @@ struct Lint {
   /// Further findings are only counted. Void access rules come first.
   private static let maximumFindingCount = 40
 
-  private struct Finding: Hashable {
+  private struct Finding {
     let message: String
     /// The listener on which an access rule is void.
     let exposedListener: String?
+    let position: Position
+    let subject: String
   }
 
   let probe = PatternProbe()
@@ -22,6 +23,10 @@ struct Lint {
   let pools: [PoolConfiguration]
   /// The names of the routes that have a finding about their order.
   var hiddenRoutes: Set<String> = []
+  /// Of the listener, route or address list under review.
+  var position: Position = Position(line: 1, column: 1)
+  /// See `VoidAccessRule.subject`.
+  var subject: String = ""
   private var findings: [Finding] = []
 
   var syntax: ForeignSyntax { ForeignSyntax(probe: probe) }
@@ -32,14 +37,14 @@ struct Lint {
     (coverage, partCoverage) = (MatchCoverage(probe: probe), MatchCoverage(probe: probe))
   }
 
-  static func addWarnings(to configuration: inout Configuration, exemptRoutes: Set<String>) {
+  static func addWarnings(to configuration: inout Configuration, _ references: References) {
     var lint = Lint(pools: configuration.pools)
-    for listener in configuration.listeners { lint.review(listener) }
+    for listener in configuration.listeners { lint.review(listener, references) }
     for pool in configuration.pools { lint.review(pool) }
     lint.reviewNameService(configuration)
     if let log = configuration.log.access { lint.review(log) }
     lint.report(to: &configuration)
-    let unmarked: [String] = configuration.listeners.flatMap { lint.unmarkedExemptions(of: $0, exempt: exemptRoutes) }
+    let unmarked: [String] = configuration.listeners.flatMap { lint.unmarkedExemptions(of: $0, exempt: references.exemptRoutes) }
     configuration.advice = Array(unmarked.prefix(maximumFindingCount))
     configuration.warnings += configuration.advice
   }
@@ -47,20 +52,30 @@ struct Lint {
   /// For an address list that has just been loaded.
   static func addWarnings(to configuration: inout Configuration, on file: AddressFile) {
     var lint = Lint(pools: [])
+    lint.position = configuration.addressListPositions[file.list.path] ?? lint.position
+    lint.subject = file.list.path
     for listener in configuration.listeners where listener.forwardedTrustFiles.contains(file.list.path) {
       lint.reviewWidth(of: file.widest.map { [$0] } ?? [], trustedBy: listener)
     }
     lint.reviewMisfits(in: file, of: configuration.listeners)
+    if let line = file.lineWithSeveral {
+      lint.add(
+        "\(file.list.path):\(line): the addresses after ; are read as a comment "
+          + "(write one on each line, or start the comment with #)",
+        exposing: configuration.listeners.first { $0.addressFiles.contains(file.list.path) })
+    }
     lint.report(to: &configuration)
   }
 
   private func report(to configuration: inout Configuration) {
-    var seen: Set<Finding> = []
-    let distinct = findings.filter { seen.insert($0).inserted }
+    var seen: Set<String> = []
+    let distinct = findings.filter { seen.insert($0.message).inserted }
     let ranked = distinct.filter { $0.exposedListener != nil } + distinct.filter { $0.exposedListener == nil }
     for finding in ranked.prefix(Self.maximumFindingCount) {
       configuration.warnings.append(finding.message)
-      configuration.voidAccessRules[finding.message] = finding.exposedListener.map(Condition.Subject.listener)
+      configuration.voidAccessRules[finding.message] = finding.exposedListener.map {
+        VoidAccessRule(listener: $0, position: finding.position, subject: finding.subject)
+      }
     }
     if ranked.count > Self.maximumFindingCount {
       configuration.warnings.append(
@@ -71,7 +86,8 @@ struct Lint {
   /// `exposing`: the listener, if the finding makes one of its access rules void.
   mutating func add(_ message: String, exposing listener: ListenerConfiguration? = nil) {
     let prefix = listener == nil ? "" : "an access rule is void: "
-    findings.append(Finding(message: prefix + message, exposedListener: listener?.name))
+    findings.append(
+      Finding(message: prefix + message, exposedListener: listener?.name, position: position, subject: subject))
   }
 
   mutating func add(
