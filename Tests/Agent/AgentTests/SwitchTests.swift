@@ -39,7 +39,7 @@ struct SwitchTests {
     ("match: {path: /a}, pool: green", false, 1), ("match: {path: /a}, pool: app", true, 1),
     ("match: {path: /a}, pool: app", false, 0), ("match: {host: a.example}, split: {app: 80, green: 20}", false, 0),
   ])
-  func `a cookie clash is reported once if a client reaches both pools`(route: String, isSwitched: Bool, count: Int)
+  func `cookies clash if a client reaches both pools`(route: String, isSwitched: Bool, count: Int)
     throws
   {
     let text = """
@@ -52,8 +52,8 @@ struct SwitchTests {
     let file = try Configuration.parse(Array(text.utf8), file: "t.yaml")
     var change = switched("shop", file, to: "app")
     change.share = PoolShare(pool: "green", percent: 20)
-    let warnings = file.warnings + CookieClashes.warnings(isSwitched ? [change] : [], file)
-    #expect(warnings.filter { $0.contains("affinity cookie") }.count == count)
+    let listeners = (isSwitched ? [change] : []).applied(to: file.listeners, file.pools)
+    #expect(CookieClashes(listeners, file.pools).pools == (count == 1 ? ["app", "green"] : []))
   }
 
   @Test func `a route is called by its name, or by what it matches`() throws {

@@ -253,12 +253,12 @@ import Testing
   }
 
   @Test(
-    "pools whose clients go to and fro need cookies of different names",
+    "pools whose clients go to and fro get cookies of different names",
     arguments: [
       ("{path_prefix: /api}", "", true), ("{host: a.test}", "", false), ("{host: a.test}", "{host: a.test}", false),
       ("{host: a.test, path: /api}", "", true), ("{host: a.test, path: /api}", "{host: a.test}", true),
-      ("{host: a.test}", "{host: b.test}", false),
-    ]) func sharedCookies(_ first: String, _ second: String, _ isWarned: Bool) throws
+      ("{host: a.test}", "{host: b.test}", false), ("{host: '*.a.test', path: /api}", "{host: b.a.test}", true),
+    ]) func sharedCookies(_ first: String, _ second: String, _ clashes: Bool) throws
   {
     let last = second.isEmpty ? "- {pool: app}" : "- {match: \(second), pool: app}"
     let text = """
@@ -272,14 +272,25 @@ import Testing
         app: {servers: {s1: "192.0.2.21:80"}, affinity: cookie}
         api: {servers: {s1: "192.0.2.22:80"}, affinity: cookie}
       """
-    let words =
-      "pools \"api\" and \"app\" of listener \"web\" share the affinity cookie AFLOAT: each pool overwrites "
-      + "the other's cookie, so clients lose their sticky server (set `affinity: {cookie: {name: OTHER}}` in one pool)"
-    #expect(try parse(text).warnings.filter { $0.contains("cookie") } == (isWarned ? [words] : []))
-    #expect(
-      try parse(text.replacing("cookie}\n  api", with: "{cookie: {name: S}}}\n  api")).warnings.filter {
-        $0.contains("cookie")
-      } == [])
+    func clashing(_ text: String) throws -> Set<String> {
+      let file = try parse(text)
+      return CookieClashes(file.listeners, file.pools).pools
+    }
+    #expect(try clashing(text) == (clashes ? ["api", "app"] : []))
+    #expect(try clashing(text.replacing("cookie}\n  api", with: "{cookie: {name: S}}}\n  api")) == [])
+    #expect(try clashing(text.replacing("cookie}", with: "cookie, affinity_group: both}")) == [])
+  }
+
+  @Test(arguments: [("*:443", true), ("192.0.2.1:443", true), ("192.0.2.2:443", false), ("*:8443", false)])
+  func `the ports of one address share their cookies`(_ bind: String, _ clashes: Bool) throws {
+    let file = try parse(
+      """
+      listeners: {a: {bind: "192.0.2.1:8443", pool: api}, b: {bind: "\(bind)", pool: app}}
+      pools:
+        app: {servers: {s1: "192.0.2.21:80"}, affinity: cookie}
+        api: {servers: {s1: "192.0.2.22:80"}, affinity: cookie}
+      """)
+    #expect(CookieClashes(file.listeners, file.pools).pools.isEmpty != clashes)
   }
 
   @Test(

@@ -132,7 +132,6 @@ struct Verdict {
     let groups: [(Condition.Code, Condition.Subject, [String])] = [
       (.multicastBlocked, .cluster, sources.network.multicast.map { [$0] } ?? []),
       (.configurationWarning, .agent, ofFile),
-      (.configurationWarning, .agent, CookieClashes.warnings(sources.switches, configuration)),
       (.agentWarning, .agent, view.warnings),
       (.switchNotInForce, .cluster, SwitchNotes.warnings(sources.switches, configuration)),
       (.interfaceUnfenced, .agent, view.gate?.unfencedInterfaces.map { [$0] } ?? []),

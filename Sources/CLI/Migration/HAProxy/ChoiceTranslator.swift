@@ -132,9 +132,9 @@ struct ChoiceTranslator {
     guard line.words.contains("insert") else { return Self.cookieOfServer(line[1]) }
     if servers.count > 1, let other = others.first(where: { $0.isHTTP && $0.lines.all("cookie").last?[1] == line[1] }) {
       line.note(
-        .incomplete,
-        "This pool and \(other.name) now set different values for this cookie, "
-          + "so they overwrite each other's cookie if they serve the same domain. Use different cookie names.")
+        .changed,
+        "This pool and \(other.name) now choose their servers independently. "
+          + "If one browser can use both, each adds a suffix to this cookie's name.")
     }
     return .of(["cookie": insertedCookie(line)])
   }

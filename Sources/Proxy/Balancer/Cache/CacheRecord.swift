@@ -25,7 +25,7 @@ extension RouteBuilder {
     let rule: CacheRule = CacheRule(
       route: route.cacheIdentity(in: listener), lifetime: cache.lastGood, isForced: cache.force,
       ignoredHeaders: cache.ignoreHeaders + clientHeader,
-      ignoredCookies: cache.ignoreCookies + route.shares.compactMap { cookies[$0.pool] },
+      ignoredCookies: cache.ignoreCookies + route.shares.compactMap { cookies[$0.pool] } + distinctCookies,
       ignoredParameters: cache.ignoreQuery, paths: cache.only,
       clientHeaders: templated.map(\.name) + clientHeader, keep: texts)
     let parts: TemplateParts = memory.keep(requestLines.filter { $0.placeholder?.stage == .head })

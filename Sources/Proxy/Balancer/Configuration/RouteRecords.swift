@@ -91,6 +91,7 @@ struct RouteBuilder {
   let lists: [String: AddressTable]
   /// See `BalancerConfiguration.ownCookies`.
   var cookies: [String: String] = [:]
+  var distinctCookies: [String] = []
 
   /// `slots`: one per route.
   func records(

@@ -70,6 +70,8 @@ struct PoolRecord {
   var servers: UnsafeBufferPointer<ServerSlot>
   var hashesSource: Bool
   var cookieName: CookieName?
+  /// The pool reads this cookie too, but does not set it.
+  var otherCookieName: CookieName?
   /// Ticks.
   var connect: Tick
   var response: Tick

@@ -93,16 +93,19 @@ struct SnapshotMaker {
       headers.append(header)
     }
     layout = Layout(listeners: listenerList, pools: poolList)
+    let clashing: Set<String> = CookieClashes(configuration.listeners, configuration.pools).pools
+    var distinctCookies: [String] = []
     var rest = serverList[...]
     for (index, pool) in configuration.pools.enumerated() {
       let own = Array(rest.prefix(pool.servers.count))
       rest = rest.dropFirst(pool.servers.count)
       layout.servers.append(own)
+      if clashing.contains(pool.name), let name = pool.distinctCookieName { distinctCookies.append(name) }
       try take(
         PoolSource(
           pool: pool, slot: poolList[index], serverSlots: own, node: configuration.node,
           cookieKeys: configuration.cookieKeys, servedByHeaders: headers,
-          standIn: try standIn(for: pool, configuration, poolList)))
+          standIn: try standIn(for: pool, configuration, poolList), hasCookieClash: clashing.contains(pool.name)))
     }
     let pairs = zip(configuration.pools, poolList).map { ($0.name, PoolSlot($1)) }
     let pools = Dictionary(pairs, uniquingKeysWith: { first, _ in first })
@@ -118,7 +121,8 @@ struct SnapshotMaker {
           listener: listener, pools: pools.filter { used.contains($0.key) },
           servedBy: listener.servedByHeader.flatMap { headers.firstIndex(of: $0) } ?? -1, routeSlots: own,
           lists: lists.filter { files.contains($0.key) },
-          cookies: [listener].hasCache ? configuration.ownCookies.filter { used.contains($0.key) } : [:]),
+          cookies: [listener].hasCache ? configuration.ownCookies.filter { used.contains($0.key) } : [:],
+          distinctCookies: distinctCookies),
         slot: listenerList[index])
     }
     retire()

@@ -23,6 +23,15 @@ struct PoolSource: Equatable {
   let servedByHeaders: [String]
   /// Slot of the pool that stands in; -1: none.
   var standIn = -1
+  /// See `CookieClashes`.
+  var hasCookieClash: Bool = false
+
+  /// The name under which the pool's cookie is set comes first.
+  var cookieNames: [String] {
+    guard case .cookie(let name, _, _, _) = pool.affinity else { return [] }
+    guard let distinct = pool.distinctCookieName else { return [name] }
+    return hasCookieClash ? [distinct, name] : [name, distinct]
+  }
 }
 
 final class PoolPart {
@@ -37,13 +46,15 @@ final class PoolPart {
     self.source = source
     let pool = source.pool
     let keys = source.cookieKeys.compactMap(CookieKey.init)
-    var cookieName: CookieName?
+    let cookieNames: [String] = source.cookieNames
+    var (cookieName, otherCookieName): (CookieName?, CookieName?) = (nil, nil)
     if case .cookie(let name, _, _, _) = pool.affinity {
       guard !name.isEmpty else { throw BalancerFault("the affinity cookie of pool \(pool.name) has no name") }
       guard !keys.isEmpty else {
         throw BalancerFault("pool \(pool.name) uses cookie affinity, but the agent gave the balancer no cookie key")
       }
-      cookieName = CookieName(memory.text(name))
+      cookieName = CookieName(memory.text(cookieNames[0]))
+      if cookieNames.count > 1 { otherCookieName = CookieName(memory.text(cookieNames[1])) }
     }
     let hashes = pool.affinity == .source || pool.balance == .hash(.source)
     let plan = PoolPlan(
@@ -55,7 +66,7 @@ final class PoolPart {
       }, algorithm: pool.balance.algorithm, usesHash: hashes, cookieKeys: cookieName == nil ? [] : keys)
     record = PoolRecord(
       plan: plan, stickyGrace: pool.stickyGrace, servers: memory.keep(source.serverSlots.map { ServerSlot($0) }),
-      hashesSource: hashes, cookieName: cookieName, connect: Snapshot.ticks(pool.timeouts.connect),
+      hashesSource: hashes, cookieName: cookieName, otherCookieName: otherCookieName, connect: Snapshot.ticks(pool.timeouts.connect),
       response: Snapshot.ticks(pool.timeouts.response), idle: Snapshot.ticks(pool.timeouts.idle),
       keepalive: Snapshot.seconds(pool.keepalive),
       retryAttempts: min(max(pool.retry.attempts, 0), TriedServers.capacity - 1),
@@ -80,10 +91,10 @@ final class PoolPart {
     let speaksHTTP2 = source.pool.protocol == .h2
     var setCookie = Text.empty
     let isSetByServer = source.pool.cookieSetByServer
-    if let tag, !isSetByServer, case .cookie(let name, let maxAge, let secure, let sameSite) = source.pool.affinity {
+    if let tag, !isSetByServer, case .cookie(_, let maxAge, let secure, let sameSite) = source.pool.affinity {
       let seconds = maxAge.map { $0.nanoseconds / 1_000_000_000 }
       setCookie = memory.keep(
-        AffinityCookie.line(name: name, tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite)
+        AffinityCookie.line(name: source.cookieNames[0], tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite)
           + (source.pool.cookiePrivate ? Array("Cache-Control: private\r\n".utf8) : []))
     }
     return ServerRecord(
@@ -135,6 +146,8 @@ struct ListenerSource: Equatable {
   var lists: [String: AddressListPart] = [:]
   /// See `BalancerConfiguration.ownCookies`.
   var cookies: [String: String] = [:]
+  /// The names of the cookies that are set during a clash.
+  var distinctCookies: [String] = []
 }
 
 /// It outlasts configurations that leave the list alone.
@@ -173,7 +186,7 @@ final class ListenerPart {
     }
     let builder = RouteBuilder(
       memory: memory, pools: source.pools, passwords: passwords, lists: source.lists.mapValues(\.table),
-      cookies: source.cookies)
+      cookies: source.cookies, distinctCookies: source.distinctCookies)
     var servedByNames: [Text] = []
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
     let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)

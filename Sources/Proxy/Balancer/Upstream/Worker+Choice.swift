@@ -168,6 +168,14 @@ extension Worker {
   mutating func findCookieServer(
     _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ name: CookieName, _ pool: PoolSlot
   ) {
+    if findsServer(client, head, of: bytes, name, pool) { return }
+    if let other = snapshot.pools[pool].otherCookieName { _ = findsServer(client, head, of: bytes, other, pool) }
+  }
+
+  @inline(never)
+  private mutating func findsServer(
+    _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ name: CookieName, _ pool: PoolSlot
+  ) -> Bool {
     var occurrence = 0
     while occurrence < RequestHead.maximumTagCount,
       let tag = head.tag(
@@ -176,11 +184,12 @@ extension Worker {
       let server = tables[pool].server(ofTag: tag)
       if server >= 0 {
         client.pointee.exchange.cookieServer = snapshot.pools[pool].servers[server]
-        return
+        return true
       }
       client.pointee.exchange.cookieServer = .unknown
       occurrence += 1
     }
+    return false
   }
 
   /// Puts the server's own Host into the request, or the client's back where another server's stands.
