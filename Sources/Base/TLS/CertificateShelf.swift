@@ -17,10 +17,12 @@ package struct CertificateShelf: Sendable {
   private var first: String?
   private(set) var ticketKeys: [[UInt8]] = []
   private(set) var thumbprint: String?
+  /// See `TLSUpdate.Listener.securedNames`.
+  private(set) var securedNames: Set<String>?
 
   package init() {}
 
-  var isEmpty: Bool { entries.isEmpty }
+  var hasHadCertificate: Bool { !entries.isEmpty || securedNames != nil }
 
   func lists(_ name: String) -> Bool { identifiersByName[name] != nil }
 
@@ -34,6 +36,7 @@ package struct CertificateShelf: Sendable {
     first = entries.keys.min()
     if let keys = change.ticketKeys { ticketKeys = keys.filter { $0.count == TLSUpdate.Listener.ticketKeyByteCount } }
     thumbprint = change.thumbprint ?? thumbprint
+    if let names = change.securedNames { securedNames = Set(names) }
   }
 
   private mutating func remove(_ identifier: String) {

@@ -150,11 +150,10 @@ package final class TLSVault: Sendable {
   /// False while the listener, or a name that it orders by ACME, waits for its first certificate.
   package func isReady(_ listener: SecureListener, for name: String) -> Bool {
     shelves.withLock { shelves in
-      guard let shelf = shelves[listener.name], !shelf.isEmpty else { return false }
-      let isOrdered =
-        listener.orderedNames.contains(name)
-        || listener.ordersWildcards && listener.orderedNames.contains("*" + name.drop { $0 != "." })
-      return !isOrdered || !shelf.covering(name, unixTime: 0).isEmpty
+      guard let shelf = shelves[listener.name], shelf.hasHadCertificate else { return false }
+      let forms: [String] = listener.ordersWildcards ? [name, "*" + name.drop { $0 != "." }] : [name]
+      return !forms.contains(where: listener.orderedNames.contains)
+        || forms.contains { shelf.securedNames?.contains($0) == true } || !shelf.covering(name, unixTime: 0).isEmpty
     }
   }
 

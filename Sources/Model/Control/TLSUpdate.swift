@@ -34,6 +34,8 @@ package struct TLSUpdate: Codable, Equatable, Sendable {
     package var ticketKeys: [[UInt8]]?
     /// The ACME account key's thumbprint, which answers challenges; nil: as before.
     package var thumbprint: String?
+    /// The listener has had a certificate, and so have these of its ACME names; nil: as before.
+    package var securedNames: [String]?
 
     package init() {}
   }

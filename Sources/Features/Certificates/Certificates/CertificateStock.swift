@@ -96,6 +96,19 @@ package struct CertificateStock: Sendable {
     uses = next
   }
 
+  /// After the first look: puts saved certificates where the files gave none, as if the agent had not stopped. A second look then
+  /// judges the present files as their replacements.
+  package mutating func restore(from saved: SavedCertificates, now: Int64, budget: TimeSpan) {
+    var isRestored: Bool = false
+    for (place, shelf) in shelves where place.kind == .served {
+      for (path, good) in saved.replacements(for: shelf, at: place, now: now) {
+        shelves[place]?.entries[path] = Entry(source: CertificateSource(path: path, stamp: nil), good: good)
+        isRestored = true
+      }
+    }
+    if isRestored { look(now: now, budget: budget) }
+  }
+
   /// The ACME names of a listener that have no valid certificate of their own.
   func waitingNames(of listener: String, now: Int64) -> [String] {
     uses.filter { $0.owner == listener && shelves[$0.place]?.entries[$0.path]?.good?.facts.isValid(at: now) != true }

@@ -8,6 +8,7 @@ package struct TLSMaterial: Sendable {
     package var certificates: [String: ServedCertificate] = [:]
     package var ticketKeys: [[UInt8]]?
     package var thumbprint: String?
+    package var securedNames: [String]?
   }
 
   /// An update is closed when its PEM text reaches this size, so that no message holds up either process for long.
@@ -51,6 +52,9 @@ package struct TLSMaterial: Sendable {
       }
       if listener.thumbprint != before?.thumbprint {
         open.listeners[name, default: .init()].thumbprint = listener.thumbprint
+      }
+      if listener.securedNames != before?.securedNames {
+        open.listeners[name, default: .init()].securedNames = listener.securedNames
       }
       for (identifier, certificate) in listener.certificates where before?.certificates[identifier] != certificate {
         makeRoom(for: certificate.pem)

@@ -26,6 +26,7 @@ final class CertificateKeeper: AgentPart {
 
   private struct Work {
     var plan: CertificatePlan
+    var secured: SecuredNames
     /// The plan of a reload that the children have not answered yet.
     var staged: CertificatePlan?
     var sent = TLSMaterial()
@@ -33,6 +34,8 @@ final class CertificateKeeper: AgentPart {
     var thumbprints: [String: String] = [:]
     var told: Set<CertificateFinding> = []
     var isLookPlanned = false
+    /// The state directory has the certificates in use.
+    var isSaved: Bool = false
     var automatic = AutomaticCertificate()
     lazy var loneSecret = SecureRandom.bytes(32)
   }
@@ -51,7 +54,7 @@ final class CertificateKeeper: AgentPart {
 
   /// The supervisor must not run yet: its first balancer starts with the material of `plan`.
   init(plan: CertificatePlan, _ context: FeatureContext) {
-    work = Mutex(Work(plan: plan))
+    work = Mutex(Work(plan: plan, secured: SecuredNames(stateDirectory: context.stateDirectory)))
     self.context = context
     work.withLock { work in
       work.sent = material(&work)
@@ -59,6 +62,7 @@ final class CertificateKeeper: AgentPart {
       show(&work)
       planLook(&work, after: Self.pauses.lowerBound)
     }
+    begin { self.save(&$0) }
   }
 
   var time: ClusterTime { context.cluster?.time ?? ClusterTime(.now) }
@@ -205,6 +209,7 @@ final class CertificateKeeper: AgentPart {
     // Files may have changed since the plan was read.
     _ = look(&work, isPatient: false)
     send(&work)
+    save(&work)
     show(&work)
     planLook(&work, after: Self.pauses.lowerBound)
   }
@@ -246,9 +251,21 @@ final class CertificateKeeper: AgentPart {
       record("certificate_removed", news.removed.map { ($0, "the file is gone") }, .info)
       show(&work)
     }
-    if news.isBehind { return Self.checkingTime }
+    if news.hasChanges || !work.isSaved { save(&work) }
+    if news.isBehind || !work.isSaved { return Self.checkingTime }
     let pause = news.hasChanges ? .zero : TimeSpan.nanoseconds((Clock.monotonic - start).nanoseconds * Self.pauseFactor)
     return min(max(pause, Self.pauses.lowerBound), Self.pauses.upperBound)
+  }
+
+  /// After an error, the next change tries again.
+  private func save(_ work: inout Work) {
+    do {
+      try work.secured.save()
+      work.isSaved = try SavedCertificates(stateDirectory: context.stateDirectory).save(work.plan.stock)
+    } catch {
+      work.isSaved = true
+      record("warning", [("certificates", "cannot save the certificates for the next start: \(error)")], .warning)
+    }
   }
 
   // MARK: Telling
@@ -261,7 +278,9 @@ final class CertificateKeeper: AgentPart {
     let ofFiles = material.listeners.removeValue(forKey: Configuration.API.listenerName)?.certificates ?? [:]
     work.automatic.follow(work.plan.automatic ?? work.staged?.automatic, now: now)
     context.serveAPI(work.automatic.authority.map { [$0.served.identifier: $0.served] } ?? ofFiles)
+    work.secured.note(material, of: work.plan.listeners + (work.staged?.listeners ?? []))
     for name in material.listeners.keys {
+      material.listeners[name]?.securedNames = work.secured.names[name]
       let secrets = work.plan.secrets.isEmpty ? [work.loneSecret] : work.plan.secrets
       material.listeners[name]?.ticketKeys = TicketKeys.derive(from: secrets, listener: name, unixSeconds: now)
       material.listeners[name]?.thumbprint = work.thumbprints[name]

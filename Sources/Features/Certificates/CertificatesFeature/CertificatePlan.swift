@@ -35,6 +35,7 @@ struct CertificatePlan: Sendable {
       uses: CertificateUse.all(configuration.listenersAndAPI, configuration.pools, stateDirectory: stateDirectory))
     let now: Int64 = Clock.unixNanoseconds / 1_000_000_000
     stock.look(now: now, budget: Self.startBudget)
+    stock.restore(from: SavedCertificates(stateDirectory: stateDirectory), now: now, budget: Self.startBudget)
     survey = CertificateSurvey(stock, now: now)
     do { try configuration.refuse(survey.findings.filter { $0.kind == .lacking }, file: file) } catch {
       throw TrustFault(description: error.lines.joined(separator: "; "))

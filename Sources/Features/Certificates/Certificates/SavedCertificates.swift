@@ -1,0 +1,71 @@
+// Copies of the certificates that listeners serve from files, so that the last good one outlasts a restart. A copy is named by a
+// hash of its content. So a start reads only the copies whose originals have changed.
+
+internal import Kernel
+internal import Primitives
+
+package struct SavedCertificates: Sendable {
+  /// One call of `save` writes for this long, and leaves the other copies to the next.
+  private static let writingTime: TimeSpan = .milliseconds(200)
+
+  private let directory: String
+
+  package init(stateDirectory: String) { directory = stateDirectory + "/certificates" }
+
+  private static func prefix(of place: CertificatePlace) -> String { "\(StableHash.hash(place.path))-" }
+
+  /// A copy has the original's path and a zero byte before the PEM text.
+  private static func copy(of good: Credential, path: String, at place: CertificatePlace) -> (
+    name: String, text: String
+  ) {
+    let text: String = path + "\0" + good.pem
+    return (prefix(of: place) + "\(StableHash.hash(text))", text)
+  }
+
+  /// By path: the valid copies whose originals are unusable, missing, or changed and still unchecked.
+  func replacements(for shelf: CertificateStock.Shelf, at place: CertificatePlace, now: Int64) -> [String: Credential] {
+    let prefix: String = Self.prefix(of: place)
+    var names = Set(((try? Files.names(in: directory)) ?? []).filter { $0.hasPrefix(prefix) })
+    var settled: Set<String> = []
+    for (path, entry) in shelf.entries where !names.isEmpty {
+      guard let good = entry.good else { continue }
+      if names.remove(Self.copy(of: good, path: path, at: place).name) != nil || entry.isChecked {
+        settled.insert(path)
+      }
+    }
+    let reader = CredentialReader()
+    var found: [String: Credential] = [:]
+    for name in names {
+      guard let bytes = try? Files.read("\(directory)/\(name)"), let zero = bytes.firstIndex(of: 0),
+        name == prefix + "\(StableHash.hash(bytes))", case let path = String(decoding: bytes[..<zero], as: UTF8.self),
+        !settled.contains(path), let file = try? PEMFile(Array(bytes[(zero + 1)...]), path: path),
+        let good = try? reader.served(CertificateSource(path: path, stamp: nil), file: file),
+        good.facts.isValid(at: now)
+      else { continue }
+      found[path] = good
+    }
+    return found
+  }
+
+  /// Makes the copies equal to the stock. False if that needs another call.
+  package func save(_ stock: CertificateStock) throws -> Bool {
+    let deadline: Instant = Clock.monotonic + Self.writingTime
+    let present = Set(try Files.names(in: directory))
+    var (outdated, isWhole): (Set<String>, Bool) = (present, true)
+    for (place, shelf) in stock.shelves where place.kind == .served {
+      for (path, entry) in shelf.entries {
+        guard let good = entry.good else { continue }
+        let (name, text) = Self.copy(of: good, path: path, at: place)
+        if outdated.remove(name) != nil { continue }
+        guard entry.isChecked, Clock.monotonic < deadline else {
+          isWhole = false
+          continue
+        }
+        try Files.makeDirectories(directory, mode: 0o700)
+        try Files.replace("\(directory)/\(name)", with: Array(text.utf8), mode: 0o600)
+      }
+    }
+    for name in outdated where isWhole { try Files.remove("\(directory)/\(name)") }
+    return isWhole
+  }
+}
