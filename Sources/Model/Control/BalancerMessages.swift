@@ -61,6 +61,10 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var forwardedClient: String?
   /// The only forwarded headers that are accepted from trusted peers, in lower case; nil: all.
   package var forwardedKeep: [String]?
+  /// Without `forwardedKeep`: the forwarded headers that are removed even from trusted peers' requests, in lower case.
+  package var forwardedDropped: [String] = []
+  /// X-Real-IP is accepted from untrusted peers too.
+  package var acceptsRealIP: Bool = false
   package var compress: CompressionConfiguration?
   /// Single statuses come before classes.
   package var errorPages: [ErrorPage] = []

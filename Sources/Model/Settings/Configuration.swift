@@ -100,6 +100,10 @@ package struct Configuration: Equatable, Sendable {
   var errorPagePositions: [String: Position] = [:]
   var passwordPositions: [String: Position] = [:]
   var addressListPositions: [String: Position] = [:]
+  /// The listeners whose `forwarded.client` is the default.
+  var impliedClients: Set<String> = []
+  /// By name.
+  var routePositions: [String: Position] = [:]
   /// Empty until the files are loaded.
   package var addressLists: [AddressList] = []
   /// The place where each path under a `tls:` is first named.

@@ -48,26 +48,29 @@ extension Configuration {
   /// With `mayLackFiles` an absent file is only a warning, and with `mustStart` any unusable one. Its routes are locked then.
   mutating func loadAddressLists(mayLackFiles: Bool, mustStart: Bool, read: ReadFile) -> [Problem] {
     var (problems, room): ([Problem], Int) = ([], AddressFile.maximumEntryCount)
+    var usable: [AddressFile] = []
     // A value under `defaults` may reach no listener.
     let used = Set(listeners.flatMap(\.addressFiles))
     for (path, position) in addressListPositions.sorted(by: { $0.key < $1.key }) where used.contains(path) {
       var file = AddressFile(path: path, room: room, read: read)
       // Without its proxies, every client behind them would have a proxy's address.
       let namesProxies = listeners.contains {
-        $0.forwardedClient != nil && $0.forwardedTrustFiles == [path] && $0.forwardedTrust.isEmpty
+        $0.forwardedClient != nil && !impliedClients.contains($0.name) && $0.forwardedTrustFiles == [path]
+          && $0.forwardedTrust.isEmpty
       }
       if namesProxies { file.requireEntries() }
       addressLists.append(file.list)
       room -= file.list.count
       if file.errors.isEmpty {
         if file.list.count == 0 { warnings.append("the address list \(path) has no entries, so it matches no client") }
-        Lint.addWarnings(to: &self, on: file)
+        usable.append(file)
       } else if mustStart || file.isAbsent && mayLackFiles {
         warnings += file.errors.prefix(1)
       } else {
         problems += file.errors.map { Problem(position, $0) }
       }
     }
+    Lint.addWarnings(to: &self, on: usable)
     return problems
   }
 

@@ -90,6 +90,8 @@ extension Reader {
     configuration.errorPagePositions = errorPagePositions
     configuration.passwordPositions = passwordPositions
     configuration.addressListPositions = addressListPositions
+    configuration.impliedClients = references.impliedClients
+    configuration.routePositions = references.routePositions
     addWarnings(to: &configuration, references)
     configuration.fenceBackups(of: references.unsetFailbacks)
   }

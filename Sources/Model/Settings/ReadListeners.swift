@@ -7,7 +7,6 @@ extension Reader {
   static let maximumListeners = 256
   static let maximumBindsPerListener = 64
   private static let maximumPortsPerListener = 1_024
-  private static let maximumKeptHeaders = 16
   static let listenerKeys = Keys(
     [
       "bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls",
@@ -51,10 +50,11 @@ extension Reader {
       listener.compress = fields["compress"].flatMap(compression)
       listener.errorPages = fields["error_pages"].map(errorPages) ?? []
       listener.servedByHeader = servedBy(fields["served_by_header"])
-      if let forwarded = fields["forwarded"] { readForwarded(forwarded, into: &listener) }
+      let forwarded: Fields? = fields["forwarded"].flatMap { readForwarded($0, into: &listener) }
       if let field = fields["routes"] {
         listener.routes = routes(field, listener, pools, hasPools: hasPools, &references)
       }
+      if mode == .http { completeForwarded(forwarded, of: &listener, pools, &references) }
       if let timeouts = fields["timeouts"] { listener.timeouts = listenerTimeouts(timeouts, mode) }
       if let span = keepalive(fields["keepalive"]) { listener.keepalive = span }
       if let limits = fields["limits"] { listener.limits = listenerLimits(limits, mode) }
@@ -200,61 +200,6 @@ extension Reader {
         "choose another name, for instance X-Served-By")
     }
     return text
-  }
-
-  private func readForwarded(_ field: Field, into listener: inout ListenerConfiguration) {
-    let shape = "{trust: [198.51.100.0/24], style: x-forwarded}"
-    let keys = Keys(["trust", "style", "port", "via", "underscores", "client", "keep"])
-    guard let fields = self.fields(field, keys, shape: shape) else { return }
-    let styles: KeyValuePairs<String, ForwardedStyle> = [
-      "x-forwarded": .xForwarded, "x-forwarded-for": .xForwardedFor, "forwarded": .forwarded, "both": .both,
-      "none": .none,
-    ]
-    if let style = choice(fields["style"], styles) { listener.forwardedStyle = style }
-    listener.forwardedVia = flag(fields["via"]) ?? listener.forwardedVia
-    listener.forwardedUnderscores = flag(fields["underscores"]) ?? listener.forwardedUnderscores
-    if fields["port"]?.word != "auto" { listener.forwardedPort = flag(fields["port"]) }
-    listener.forwardedClient = fields["client"].flatMap(clientHeader)
-    listener.forwardedKeep = fields["keep"].flatMap(keptHeaders)
-    if let trust = fields["trust"] {
-      (listener.forwardedTrust, listener.forwardedTrustFiles) = addresses(trust, mayBeEmpty: true)
-    }
-    let keep = listener.forwardedKeep == nil ? nil : fields["keep"]
-    for case let key? in [fields["client"], keep] where !listener.trustsProxies {
-      add(
-        key.keyPosition, "\(key.path) needs trusted proxies",
-        "list the networks of your CDN or proxy in \(field.path).trust")
-    }
-  }
-
-  /// Nil for `all`.
-  private func keptHeaders(_ field: Field) -> [String]? {
-    guard field.word != "all", let items = list(field, orOne: true, item: "X-Forwarded-For") else { return nil }
-    if items.count > Self.maximumKeptHeaders {
-      add(
-        field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumKeptHeaders) are supported")
-    }
-    return items.compactMap { item in
-      guard let name = headerName(item, example: "X-Forwarded-For") else { return nil }
-      if !HTTPWords.needsTrust(name) {
-        add(
-          item.position, "\(item.path): \(item.text ?? name) is not a forwarded header",
-          "write all, [], or names such as X-Forwarded-For, X-Forwarded-Proto, Forwarded and Client-Cert")
-      }
-      return name
-    }
-  }
-
-  private func clientHeader(_ field: Field) -> String? {
-    let shape = "x-forwarded-for or {header: CF-Connecting-IP}"
-    if field.text?.lowercased() == "x-forwarded-for" { return "x-forwarded-for" }
-    guard let fields = self.fields(field, Keys(["header"]), shape: "write \(shape)"),
-      let name = required(fields, "header", "write \(shape)", { headerName($0, example: "CF-Connecting-IP") })
-    else { return nil }
-    if HTTPWords.ofOneHop.union(["host", "forwarded", "cookie"]).contains(name) {
-      add(field.position, "\(field.path): the header \(name) does not hold plain addresses", "write \(shape)")
-    }
-    return name
   }
 
   private func listenerTimeouts(_ field: Field, _ mode: ProxyMode) -> ListenerConfiguration.Timeouts {

@@ -357,6 +357,8 @@ struct References {
   /// Both by name.
   var listenerPositions: [String: Position] = [:]
   var routePositions: [String: Position] = [:]
+  /// The listeners whose `forwarded.client` is the default.
+  var impliedClients: Set<String> = []
   var hasCluster = false
   /// In a cluster that spans sites: `dns` is being read for the member at this site.
   var site: String?

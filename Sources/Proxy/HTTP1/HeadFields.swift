@@ -63,14 +63,15 @@ extension RequestHead {
     cutCount = cuts.count
   }
 
-  /// Treats a trusted peer's forwarded fields as a stranger's, except those in `kept`. The writer then adds ours in their place.
+  /// Treats a trusted peer's fields that resemble `families` as a stranger's, except those in `kept`. The writer then adds ours in
+  /// their place.
   package mutating func cutForwarded(
+    _ families: UnsafeBufferPointer<UnsafeBufferPointer<UInt8>>,
     except kept: UnsafeBufferPointer<UnsafeBufferPointer<UInt8>>, from bytes: Bytes, scratch: HeadScratch
   ) {
-    let families: [4 of StaticString] = ["x-forwarded-", "forwarded", "client-cert", "client-cert-chain"]
     var cuts = CutList(scratch: scratch, count: cutCount)
     for field in HeadFields(self, of: bytes) {
-      guard families.indices.contains(where: { field.resembles(.init(families[$0])) }),
+      guard families.contains(where: field.resembles),
         !kept.contains(where: { field.name.spells($0) })
       else { continue }
       let start = field.line.baseAddress! - bytes

@@ -56,7 +56,7 @@ package struct RequestOptions: OptionSet, Sendable {
   package let rawValue: UInt8
   @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-  /// The peer's X-Forwarded-* and Forwarded fields are believed: kept, and appended to. Otherwise they are removed.
+  /// The peer's X-Forwarded-*, X-Real-IP and Forwarded fields are believed: kept, and appended to. Otherwise they are removed.
   @inlinable package static var trustedSource: Self { Self(rawValue: 1 << 0) }
   /// Fields with "_" in their name are passed on. CGI and its heirs cannot tell them from "-".
   @inlinable package static var keepsUnderscoreNames: Self { Self(rawValue: 1 << 1) }
@@ -67,6 +67,8 @@ package struct RequestOptions: OptionSet, Sendable {
   @inlinable package static var statesCertificates: Self { Self(rawValue: 1 << 4) }
   /// In place of `addsXForwarded`: one more line of X-Forwarded-For, behind those that are kept.
   @inlinable package static var addsXForwardedFor: Self { Self(rawValue: 1 << 5) }
+  /// X-Real-IP is passed on also where the source is not trusted.
+  @inlinable package static var keepsRealIP: Self { Self(rawValue: 1 << 6) }
 }
 
 package struct RequestHead: Sendable {

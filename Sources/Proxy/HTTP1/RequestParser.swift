@@ -62,7 +62,12 @@ extension RequestHead {
           if upgrade.isEmpty { upgrade = field.value }
           cuts.append(field.line)
         }
-      case 9: if matches(name, "forwarded") { takeForwarded(bytes, field, options, &cuts) }
+      case 9:
+        if matches(name, "forwarded") {
+          takeForwarded(bytes, field, options, &cuts)
+        } else if matches(name, "x-real-ip") && !options.contains(.trustedSource) && !options.contains(.keepsRealIP) {
+          cuts.append(field.line)
+        }
       case 10:
         if matches(name, "connection") {
           if let fault = connection.take(bytes, field) { return .fault(fault) }

@@ -304,7 +304,7 @@ import Testing
     expectOne(try file(all + "app", "match: {path: /a}, \(Self.deny)"), "never reached", isVoid: true)
     let proxied = "forwarded: {trust: [198.51.100.0/24]"
     let blocklist = "match: {source: 203.0.113.0/24}, \(Self.deny)"
-    expectOne(try file(blocklist, listener: "pool: app, \(proxied)}"), "set forwarded.client", isVoid: false)
+    #expect(try file(blocklist, listener: "pool: app, \(proxied)}").warnings == [])
     let (office, rest) = ("match: {source: 192.0.2.0/24}, pool: app", "match: {source: 0.0.0.0/0}, \(Self.deny)")
     #expect(try file(office, rest, listener: "\(proxied), client: x-forwarded-for}").warnings == [])
   }
@@ -323,10 +323,6 @@ import Testing
     }
     #expect(try file(office + "pool: app, log: no").warnings == [])
     #expect(try file("match: {not: {source: 192.0.2.0/24}}, \(Self.deny)", office + "pool: app").warnings == [])
-    let (proxied, others) = ("pool: app, forwarded: {trust: [192.0.2.2/32]}", "match: {not: {source: 192.0.2.0/24}}, ")
-    expectOne(try file(others + Self.deny, listener: proxied), "set forwarded.client", isVoid: false)
-    expectOne(try file(office + "pool: app", Self.basic, listener: proxied), "set forwarded.client", isVoid: false)
-    #expect(try file("match: {not: {source: 192.0.2.2/32}}, \(Self.deny)", listener: proxied).warnings == [])
     let byHeader = "match: {not: {header: {CF-Connecting-IP: 192.0.2.7}}}, \(Self.deny)"
     expectOne(try file(byHeader), "write `source`", isVoid: false)
     expectOne(try file("auth: {forward: {pool: app, path: /, copy: ^X-Auth-}}, pool: app"), "each name", isVoid: true)

@@ -24,7 +24,7 @@ ROUTES = {
 LISTENERS = {f"routes: [{route}]": words for route, words in ROUTES.items()} | {
     "pool: app, forwarded: {client: x-forwarded-for}": "needs trusted proxies",
     "pool: app, forwarded: {keep: []}": "needs trusted proxies",
-    "pool: app, forwarded: {trust: [192.0.2.0/24], keep: [X-Real-IP]}": "is not a forwarded header",
+    "pool: app, forwarded: {trust: [192.0.2.0/24], keep: [X-Real-Host]}": "is not a forwarded header",
     "pool: app, mode: tcp, compress: yes": "no meaning in a tcp listener",
 }
 

@@ -109,9 +109,9 @@ def test_status_warns_while_proxies_name_no_client(site):
     wire = site.secure()
     for _ in range(100):
         get(wire, "/quiet")
-    wait_until(lambda: "check forwarded.client" in site.agent.afloat("status").stdout, 10, "the warning")
+    wait_until(lambda: "set forwarded.client" in site.agent.afloat("status").stdout, 10, "the warning")
     get(wire, "/quiet", "X-Forwarded-For: 203.0.113.1\r\n")
-    wait_until(lambda: "check forwarded.client" not in site.agent.afloat("status").stdout, 10, "its end")
+    wait_until(lambda: "set forwarded.client" not in site.agent.afloat("status").stdout, 10, "its end")
 
 
 def test_a_stranger_cannot_name_a_client(site, ask):

@@ -113,7 +113,7 @@ struct Forwarding {
     proxies[0].head.note(
       isEdge ? .changed : .incomplete,
       "Afloat now manages X-Forwarded-For, -Proto, -Host and -Port itself. Unlike HAProxy, "
-        + "it drops incoming values of these headers and of Forwarded. "
+        + "it drops incoming values of these headers, X-Real-IP and Forwarded. "
         + "To keep the values from a proxy in front of Afloat, add its address to the listener's `forwarded.trust`."
     )
     let trusted = options.compactMap { $0.words.value(after: "except")?.addressPrefix }.map { "\($0)" }.distinct
@@ -121,6 +121,7 @@ struct Forwarding {
       "style": proxies.compactMap { $0.lines.take("option", "forwarded") }.isEmpty ? nil : "both",
       "port": lines.contains { Self.writes("port", $0) } ? "yes" : nil,
       "trust": trusted.isEmpty ? nil : .list(trusted.map(YAML.text)),
+      "client": trusted.isEmpty ? nil : "none", "keep": trusted.isEmpty ? nil : "all",
     ])
   }
 

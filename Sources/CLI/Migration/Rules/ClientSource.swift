@@ -91,7 +91,7 @@ struct ClientSource {
       "This rule becomes `forwarded.client`. Connection limits still count proxies. "
         + (trustsAll
           ? "Afloat takes the header's first address from any peer, so narrow `forwarded.trust` to your proxies."
-          : "Afloat skips trusted addresses in the header, and removes it and X-Forwarded-* from requests of other peers.")
+          : "Afloat skips trusted addresses in the header, and removes it, X-Real-IP and X-Forwarded-* from requests of other peers.")
     )
   }
 
@@ -117,7 +117,7 @@ struct ClientSource {
     let trusted = Criterion(subject: .peer, values: proxies)
     for match in matches {
       for case .header(let name) in (match.required + match.excluded).map(\.subject)
-      where name == header || HeaderEdit.isForwarded(name) {
+      where name == header || name == "x-real-ip" || HeaderEdit.isForwarded(name) {
         guard let others = match.and(Match(excluded: [trusted])), isReached(others) else { continue }
         rule.line.note(
           .open,
@@ -131,6 +131,7 @@ struct ClientSource {
     Mapping([
       "trust": .list((proxies.isEmpty ? ["0.0.0.0/0", "::/0"] : proxies.map(\.text)).map(YAML.text)),
       "client": header == "x-forwarded-for" ? .text(header) : .of(["header": .text(header)]),
+      "keep": proxies.isEmpty ? nil : "all",
     ])
   }
 }

@@ -6,7 +6,6 @@ import Primitives
 extension Lint {
   mutating func reviewNetworks(at place: Int, of listener: ListenerConfiguration) {
     reviewIPv6(at: place, of: listener)
-    reviewProxies(at: place, of: listener)
     reviewFallThrough(at: place, of: listener)
   }
 
@@ -22,30 +21,6 @@ extension Lint {
     }
     guard !isRefused, !coverage.isExhausted else { return }
     add("route \(route.name): match.source 0.0.0.0/0 misses all IPv6 clients (add \"::/0\")", exposing: listener)
-  }
-
-  /// Only a warning, because the rule may be meant for clients that connect directly.
-  private mutating func reviewProxies(at place: Int, of listener: ListenerConfiguration) {
-    let (route, trust) = (listener.routes[place], listener.forwardedTrust)
-    guard listener.trustsProxies, listener.forwardedClient == nil, listener.proxyBinds.isEmpty else { return }
-    func hasProxy(_ source: AddressPrefix) -> Bool {
-      trust.contains { source.contains($0.address) || $0.contains(source.address) }
-    }
-    // A list of the proxies alone is meant to admit them.
-    func admitsProxy(_ allowed: [AddressPrefix]) -> Bool {
-      trust.allSatisfy { $0.length > Self.lengthOfEverybody } && allowed.contains(where: hasProxy)
-        && !allowed.allSatisfy(trust.contains)
-    }
-    let isMisread: Bool =
-      route.protects && route.match.sources.contains { $0.length > 0 && !hasProxy($0) }
-      || route.protects && trust.allSatisfy { $0.length > Self.lengthOfEverybody }
-        && !Set(route.match.sourceFiles).isSubset(of: listener.forwardedTrustFiles)
-      || route.protects && admitsProxy(route.exception.sources)
-      || admitsProxy(route.match.sources) && isExemption(at: place, of: listener)
-    guard isMisread else { return }
-    add(
-      "route \(route.name): match.source sees the proxy's address for clients behind forwarded.trust "
-        + "(set forwarded.client, or write `peer`)")
   }
 
   /// Only a warning, because the route may exist for its statistics, or ask only these clients for a password.

@@ -1,5 +1,5 @@
 // Warns of settings that load, but do something else than their author probably meant. Most are spellings of other proxies.
-// A finding changes no behaviour. If it makes an access rule void, it is an error.
+// A finding that makes an access rule void is an error.
 
 import Control
 import Primitives
@@ -39,18 +39,28 @@ struct Lint {
 
   static func addWarnings(to configuration: inout Configuration, _ references: References) {
     var lint = Lint(pools: configuration.pools)
+    lint.settleClients(of: &configuration)
     for listener in configuration.listeners { lint.review(listener, references) }
     for pool in configuration.pools { lint.review(pool) }
     lint.reviewNameService(configuration)
     if let log = configuration.log.access { lint.review(log) }
     lint.report(to: &configuration)
-    let unmarked: [String] = configuration.listeners.flatMap { lint.unmarkedExemptions(of: $0, exempt: references.exemptRoutes) }
+    let unmarked: [String] = configuration.listeners.flatMap {
+      lint.unmarkedExemptions(of: $0, exempt: references.exemptRoutes)
+    }
     configuration.advice = Array(unmarked.prefix(maximumFindingCount))
     configuration.warnings += configuration.advice
   }
 
-  /// For an address list that has just been loaded.
-  static func addWarnings(to configuration: inout Configuration, on file: AddressFile) {
+  /// For the usable address lists, once all are loaded.
+  static func addWarnings(to configuration: inout Configuration, on files: [AddressFile]) {
+    var lint = Lint(pools: [])
+    if !files.isEmpty { lint.settleClients(of: &configuration) }
+    lint.report(to: &configuration)
+    for file in files { addWarnings(to: &configuration, on: file) }
+  }
+
+  private static func addWarnings(to configuration: inout Configuration, on file: AddressFile) {
     var lint = Lint(pools: [])
     lint.position = configuration.addressListPositions[file.list.path] ?? lint.position
     lint.subject = file.list.path

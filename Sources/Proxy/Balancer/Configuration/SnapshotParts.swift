@@ -178,6 +178,7 @@ final class ListenerPart {
     case .none: break
     }
     if listener.forwardedUnderscores { options.insert(.keepsUnderscoreNames) }
+    if listener.acceptsRealIP { options.insert(.keepsRealIP) }
     if listener.tls != nil { options.insert(.statesCertificates) }
     let tls = memory.keep(TLSRecord(listener, memory).map { [$0] } ?? [])
     let limits = listener.limits

@@ -100,7 +100,7 @@ struct EjectionRound {
     } else if breadth == .few, warnings[pool.name] == nil, group.hasFewClients {
       warnings[pool.name] =
         "server \(server.path) fails every request, but too few addresses use it to rule out bad requests "
-        + "(name a page that fails with it in passive.path; behind a proxy, set forwarded.client; "
+        + "(name a page that fails with it in passive.path; behind a proxy, set forwarded.trust; "
         + "to eject it anyway, set passive.require_proof to no)"
     }
   }

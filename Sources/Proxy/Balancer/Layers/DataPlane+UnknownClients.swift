@@ -12,7 +12,7 @@ extension DataPlane {
         counters.contains(where: { $0.listeners[slot].layers.unknownInARow.current >= Self.suspiciousRun })
       else { return nil }
       return "listener \(listener.name): recent requests of trusted proxies have no address in \(header), "
-        + "so their clients all count as the proxy (check forwarded.client)"
+        + "so their clients all count as the proxy (set forwarded.client to their header, or to none)"
     }
   }
 }

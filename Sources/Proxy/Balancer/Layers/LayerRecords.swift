@@ -10,8 +10,9 @@ internal import Routing
 struct ListenerLayers {
   /// The header in which trusted peers name their client; empty without `forwarded.client`.
   let clientHeader: UnsafeBufferPointer<Text>
-  /// The only forwarded headers that trusted peers may send; nil without `forwarded.keep`.
-  let keptForwarded: UnsafeBufferPointer<Text>?
+  /// The forwarded headers that even trusted peers may not send, and the exceptions from them.
+  let droppedForwarded: UnsafeBufferPointer<Text>
+  let keptForwarded: UnsafeBufferPointer<Text>
   /// The address of one trusted proxy.
   let proxy: IPAddress?
   /// Headers that no client may send.

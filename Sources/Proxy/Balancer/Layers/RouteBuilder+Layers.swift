@@ -13,18 +13,23 @@ internal import Templates
 extension RouteBuilder {
   /// Some frameworks serve the path in these headers in place of the request's own.
   private static let pathOverrides = ["x-original-url", "x-rewrite-url"]
+  private static let forwardedHeaders: [String] = [
+    "x-forwarded-", "x-real-ip", "forwarded", "client-cert", "client-cert-chain",
+  ]
 
   func layers(of listener: ListenerConfiguration) throws(BalancerFault) -> UnsafePointer<ListenerLayers>? {
     let auths = listener.routes.compactMap(\.auth)
     let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
-    let readsForwarded = listener.forwardedClient != nil || listener.forwardedKeep != nil
+    let dropped: [String] = listener.forwardedKeep == nil ? listener.forwardedDropped : Self.forwardedHeaders
+    let readsForwarded = listener.forwardedClient != nil || !dropped.isEmpty
     let cache = listener.routes.first { $0.cache != nil }.flatMap { self.cache(of: $0, in: listener, requestLines: []) }
     // Where no route reads the path or the host, all spellings take the same route.
     let readsTarget: Bool = listener.routes.contains { $0.testsPath || !($0.match.hosts + $0.exception.hosts).isEmpty }
     let protects: Bool = !auths.isEmpty || readsTarget && listener.routes.contains(where: \.protects)
     let limits: Bool = readsTarget && listener.routes.contains { $0.rateLimit != nil }
     let hasAllowList: Bool = listener.routes.contains { listener.allowList(of: $0) != nil }
-    guard protects || limits || hasAllowList || matchesCertificates || listener.compresses || readsForwarded
+    guard
+      protects || limits || hasAllowList || matchesCertificates || listener.compresses || readsForwarded
         || cache != nil
     else { return nil }
     var (reserved, matches): (Set<String>, [RouteMatch]) = (protects ? Set(Self.pathOverrides) : [], [])
@@ -41,7 +46,8 @@ extension RouteBuilder {
       listener.forwardedTrust.first?.address ?? listener.forwardedTrustFiles.first.flatMap { lists[$0]?.first }
     let layers = ListenerLayers(
       clientHeader: texts(listener.forwardedClient.map { [$0] } ?? []),
-      keptForwarded: listener.forwardedKeep.map { texts($0) }, proxy: proxy, reservedHeaders: texts(Array(reserved)),
+      droppedForwarded: texts(dropped), keptForwarded: texts(listener.forwardedKeep ?? []), proxy: proxy,
+      reservedHeaders: texts(Array(reserved)),
       signInPools: memory.keep(try signInPools(of: listener).map(slot)),
       compression: listener.compress.map(rule), compresses: listener.compresses,
       matchesCertificates: matchesCertificates,

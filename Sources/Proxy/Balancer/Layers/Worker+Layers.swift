@@ -49,8 +49,8 @@ extension Worker {
     cut(listener.pointee.reservedHeaders)
     if !client.pointee.isTrusted {
       cut(listener.pointee.clientHeader)
-    } else if let kept = listener.pointee.keptForwarded {
-      head.cutForwarded(except: kept, from: receiveStart, scratch: headScratch)
+    } else if case let dropped = listener.pointee.droppedForwarded, !dropped.isEmpty {
+      head.cutForwarded(dropped, except: listener.pointee.keptForwarded, from: receiveStart, scratch: headScratch)
     }
   }
 
