@@ -63,7 +63,7 @@ struct CheckCommand: ParsableCommand {
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + configuration.handoverWarnings(NetlinkConnection.ownNetworks())
         + loaded.absentKeys.map { "the key file \($0) is missing on this machine" }
-      remarks += FenceLook.warnings(for: configuration)
+      remarks += FenceLook.warnings(for: configuration) + SenderLook.warnings(for: configuration)
       let text = json ? nil : ConfigurationSummary.text(loaded.configuration, file: file, warnings: remarks)
       Terminal.write(text ?? Self.encode(Report(file: file, ok: true, warnings: remarks)))
       return

@@ -1,5 +1,5 @@
-// The networks of a file that `source`, `peer` or `forwarded.trust` names. The agent reads the file, and the balancer gets each
-// list once, however many routes use it.
+// The networks of a file that `source`, `peer`, `proxy_from` or `forwarded.trust` names. The agent reads the file, and the balancer
+// gets each list once, however many routes use it.
 
 package import Primitives
 
@@ -71,7 +71,9 @@ extension RouteConfiguration {
 
 extension ListenerConfiguration {
   /// The paths of all its address lists.
-  package var addressFiles: Set<String> { Set(routes.flatMap(\.addressFiles) + forwardedTrustFiles) }
+  package var addressFiles: Set<String> {
+    Set(routes.flatMap(\.addressFiles) + forwardedTrustFiles + proxySenders.flatMap(\.files))
+  }
 
   package var trustsProxies: Bool { !forwardedTrust.isEmpty || !forwardedTrustFiles.isEmpty }
 

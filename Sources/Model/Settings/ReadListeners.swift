@@ -7,6 +7,10 @@ extension Reader {
   static let maximumListeners = 256
   static let maximumBindsPerListener = 64
   private static let maximumPortsPerListener = 1_024
+  private static let privateNetworks: [AddressPrefix] = [
+    "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8", "fc00::/7",
+    "fe80::/10", "::1/128",
+  ].compactMap { AddressPrefix($0) }
   static let listenerKeys = Keys(
     [
       "bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls",
@@ -24,7 +28,7 @@ extension Reader {
     var tlsFields: [String: Field] = [:]
     for (name, entry) in entries {
       references.listenerPositions[name] = entry.keyPosition
-      var proxyBinds: [Int] = []
+      var senders: [ProxySenders] = []
       guard let fields = self.fields(entry, Self.listenerKeys, shape: "{bind: [\"*:80\"], pool: app}") else { continue }
       let modes: KeyValuePairs<String, ProxyMode?> = ["http": .http, "tcp": .tcp, "direct": nil]
       guard let mode = choice(fields["mode"], modes) ?? .some(.http) else {
@@ -36,7 +40,7 @@ extension Reader {
           session.keyPosition, "\(session.path) needs mode: direct",
           "remove it; for sticky clients, set the pool's `affinity`")
       }
-      let bind = required(fields, "bind", "for instance [\"*:80\"]") { binds($0, name, &owners, &proxyBinds) }
+      let bind = required(fields, "bind", "for instance [\"*:80\"]") { binds($0, name, &owners, &senders) }
       // With routes there need not be a default.
       let pool =
         fields["routes"] != nil && fields["pool"] == nil
@@ -44,13 +48,17 @@ extension Reader {
         : required(fields, "pool", "the name of the pool that serves it") { self.name($0, "pool") }
       if let pool, let field = fields["pool"] { checkPool(pool, field, mode, pools, hasPools, &references) }
       var listener = ListenerConfiguration(name: name, mode: mode, bind: bind ?? [], pool: pool ?? "")
-      listener.proxyBinds = proxyBinds
       if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages", "http2", "compress"]) }
       listener.http2 = fields["http2"].flatMap(http2) ?? listener.http2
       listener.compress = fields["compress"].flatMap(compression)
       listener.errorPages = fields["error_pages"].map(errorPages) ?? []
       listener.servedByHeader = servedBy(fields["served_by_header"])
       let forwarded: Fields? = fields["forwarded"].flatMap { readForwarded($0, into: &listener) }
+      for place in senders.indices where senders[place].isDefault {
+        senders[place].networks = Self.privateNetworks + listener.forwardedTrust
+        senders[place].files = listener.forwardedTrustFiles
+      }
+      listener.proxySenders = senders
       if let field = fields["routes"] {
         listener.routes = routes(field, listener, pools, hasPools: hasPools, &references)
       }
@@ -109,7 +117,7 @@ extension Reader {
   }
 
   private func binds(
-    _ field: Field, _ name: String, _ owners: inout [Endpoint: String], _ proxyBinds: inout [Int]
+    _ field: Field, _ name: String, _ owners: inout [Endpoint: String], _ senders: inout [ProxySenders]
   ) -> [Endpoint]? {
     guard let items = bindItems(field, example: "\"*:80\"") else { return nil }
     var endpoints: [Endpoint] = []
@@ -117,7 +125,7 @@ extension Reader {
     for item in items {
       let found: [Endpoint]?
       if case .mapping = item.value.content {
-        let keys = Keys(["address", "proxy_protocol", "tls"])
+        let keys = Keys(["address", "proxy_protocol", "proxy_from", "tls"])
         guard let fields = self.fields(item, keys, shape: "{address: \"*:80\"}") else { continue }
         if let tls = fields["tls"] {
           add(
@@ -128,7 +136,14 @@ extension Reader {
           ports($0)
         }
         if flag(fields["proxy_protocol"]) == true {
-          proxyBinds += endpoints.count..<endpoints.count + (found?.count ?? 0)
+          var group = ProxySenders(binds: Array(endpoints.count..<endpoints.count + (found?.count ?? 0)))
+          if let from = fields["proxy_from"] {
+            (group.networks, group.files) = addresses(from)
+            group.isDefault = false
+          }
+          senders.append(group)
+        } else if let from = fields["proxy_from"] {
+          add(from.keyPosition, "\(from.path) needs the PROXY protocol", "add proxy_protocol: yes, or remove it")
         }
       } else {
         found = ports(item)

@@ -211,7 +211,11 @@ def listener(
         limits["connectionsPerSource"] = per_source
     value = {
         "name": name, "mode": mode, "bind": [endpoint(item) for item in bind], "pool": pool, "limits": limits,
-        "routes": list(routes), "proxyBinds": list(proxy_binds),
+        "routes": list(routes),
+        "proxySenders": [
+            {"binds": [bind], "networks": [{"address": "127.0.0.0", "length": 8}], "files": [], "isDefault": False}
+            for bind in proxy_binds
+        ],
         "forwardedTrust": [
             {"address": item.split("/")[0], "length": int(item.split("/")[1])} for item in trust
         ],

@@ -61,6 +61,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   func keep(_ file: FileContents, evenIfSame: Bool = false) -> String? {
     fileInForce = file
     do {
+      try EarlierDefaults(stateDirectory: directories.state).note(file.bytes, hasThem: !plan.earlierDefaults.isEmpty)
       try history.keep(
         file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds, evenIfSame: evenIfSame)
       return nil

@@ -15,6 +15,7 @@ extension SupervisorPlan {
       ? [try directories.loneCookieKey()]
       : loaded.keys.map { KeyDerivation.derive(.cookie, from: $0, byteCount: 16) }
     var balancer: BalancerConfiguration?
+    var earlier: [String] = []
     if configuration.needsBalancer {
       var settings = configuration.balancer(
         node: node, cores: Threads.allowedCores().count, cookieKeys: cookieKeys)
@@ -24,6 +25,12 @@ extension SupervisorPlan {
           "\(binds) listen addresses exceed the limit of \(AgentProgram.maximumSockets)", exitStatus: 2)
       }
       settings.threads = min(settings.threads, AgentProgram.maximumSockets / max(1, binds))
+      earlier = EarlierDefaults(stateDirectory: directories.state).restore(
+        in: &settings.listeners, digest: configuration.digest)
+      for place in settings.listeners.indices where !settings.listeners[place].proxySenders.isEmpty {
+        settings.listeners[place].addDefaultSenders(
+          NetlinkConnection.ownNetworks().sorted { $0.key < $1.key }.flatMap(\.value))
+      }
       balancer = settings
     }
     var plan = SupervisorPlan(
@@ -31,6 +38,7 @@ extension SupervisorPlan {
       user: Privileges.serviceUser(), drainOnStop: configuration.balancer.stopTimeout)
     if let dns = configuration.dns, !dns.isWitness { plan.farewellToSites = min(dns.deadAfter * 3 / 10, .seconds(1)) }
     plan.siteKeys = loaded.siteKeys
+    plan.earlierDefaults = earlier
     plan.programEnvironment = [
       "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AFLOAT_NODE=\(node)",
       "AFLOAT_SOCKET=\(directories.socketPath)",
@@ -44,6 +52,7 @@ extension SupervisorPlan {
     configuration.warnings += configuration.machineWarnings(
       program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
     configuration.warningSubjects = configuration.subjectsOfProgramWarnings(Files.faultOfProgram)
+    configuration.warnings += earlierDefaults
     if user == Privileges.standInUser, elector != nil || balancer != nil {
       configuration.warnings.append("system user `afloat` does not exist, so the elector and balancer run as `\(user)`")
     }

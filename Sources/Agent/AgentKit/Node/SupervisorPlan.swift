@@ -29,6 +29,8 @@ package struct SupervisorPlan: Sendable {
   package var withheldVIPs: Set<String> = []
   /// The kernel gate lets their packets pass, also while it is shut.
   package var ungatedVIPs: Set<String> = []
+  /// A warning for each unsafe default that a listener has kept over an upgrade.
+  package var earlierDefaults: [String] = []
 
   package init(
     node: NodeName, elector: ElectorConfiguration?, balancer: BalancerConfiguration?, user: String,

@@ -18,7 +18,9 @@ struct Bind {
   var yaml: YAML {
     let range = ports.count == 1 ? "\(ports.lowerBound)" : "\(ports.lowerBound)-\(ports.upperBound)"
     let address = YAML.text(host.withPort(range))
-    return acceptsProxy ? .map(Mapping(["address": address, "proxy_protocol": "yes"])) : address
+    let everybody = YAML.list([.text("0.0.0.0/0"), .text("::/0")])
+    return acceptsProxy
+      ? .map(Mapping(["address": address, "proxy_protocol": "yes", "proxy_from": everybody])) : address
   }
 
   static func ports(_ text: String) -> ClosedRange<Int>? {

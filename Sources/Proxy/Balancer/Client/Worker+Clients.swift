@@ -77,9 +77,8 @@ extension Worker {
     client.pointee.endsTLS = place.use.endsTLS
     timers.set(index, tick &+ record.requestHead)
     // TCP_DEFER_ACCEPT: the first bytes are there already.
-    if place.use.startsWithProxyHeader {
-      client.pointee.phase = .proxyHeader
-      readClient(index, client)
+    if let senders = place.use.senders {
+      awaitProxyHeader(index, client, from: Int(senders))
     } else {
       noteTrust(client)
       if beginsWithRequest(index, client) { readClient(index, client) }
@@ -91,6 +90,16 @@ extension Worker {
     } else {
       watch(index, client)
     }
+  }
+
+  @inline(never)
+  private mutating func awaitProxyHeader(_ index: ClientIndex, _ client: Client, from senders: Int) {
+    let all = snapshot.listeners[Int(client.pointee.listener)].proxySenders
+    client.pointee.phase = .proxyHeader
+    guard senders < all.count, all[senders].contains(where: { $0.contains(client.pointee.address) }) else {
+      return dropRefused(index, client, .refused)
+    }
+    readClient(index, client)
   }
 
   mutating func takeConnectionPlace() -> ClientIndex {

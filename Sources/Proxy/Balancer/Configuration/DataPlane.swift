@@ -256,7 +256,8 @@ struct DataPlane {
     for (listener, slot) in zip(configuration.listeners, layout.listeners) {
       for (bind, endpoint) in listener.bind.enumerated() {
         uses[endpoint] = BindUse(
-          listener: Int32(slot), startsWithProxyHeader: listener.proxyBinds.contains(bind),
+          listener: Int32(slot),
+          senders: listener.proxySenders.firstIndex { $0.binds.contains(bind) }.map { UInt8($0) },
           endsTLS: listener.tls?.ports.contains(endpoint.port) ?? false, port: endpoint.port)
       }
     }
@@ -273,7 +274,7 @@ struct DataPlane {
     for (bind, endpoint) in opened.enumerated() {
       let place = binds.firstIndex(of: nil) ?? binds.count
       if place == binds.count { binds.append(endpoint) } else { binds[place] = endpoint }
-      let use = uses[endpoint] ?? BindUse(listener: 0, startsWithProxyHeader: false)
+      let use = uses[endpoint] ?? BindUse(listener: 0)
       changes.append(.open(place: place, bind: bind, use))
     }
     return changes

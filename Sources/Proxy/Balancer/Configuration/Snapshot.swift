@@ -41,6 +41,8 @@ struct ListenerRecord {
   var maximumConnectionsPerSource = 0
   /// Believed to say who their clients are.
   var trusted = AddressSets(start: nil, count: 0)
+  /// See `ListenerConfiguration.proxySenders`.
+  var proxySenders = UnsafeBufferPointer<AddressSets>(start: nil, count: 0)
   /// Which of a server's `servedBy` lines goes into answers; -1 without `served_by_header`.
   var servedBy: Int32 = -1
   /// The name of that header in lower case, alone; empty without one.

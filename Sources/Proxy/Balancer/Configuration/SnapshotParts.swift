@@ -66,7 +66,8 @@ final class PoolPart {
       }, algorithm: pool.balance.algorithm, usesHash: hashes, cookieKeys: cookieName == nil ? [] : keys)
     record = PoolRecord(
       plan: plan, stickyGrace: pool.stickyGrace, servers: memory.keep(source.serverSlots.map { ServerSlot($0) }),
-      hashesSource: hashes, cookieName: cookieName, otherCookieName: otherCookieName, connect: Snapshot.ticks(pool.timeouts.connect),
+      hashesSource: hashes, cookieName: cookieName, otherCookieName: otherCookieName,
+      connect: Snapshot.ticks(pool.timeouts.connect),
       response: Snapshot.ticks(pool.timeouts.response), idle: Snapshot.ticks(pool.timeouts.idle),
       keepalive: Snapshot.seconds(pool.keepalive),
       retryAttempts: min(max(pool.retry.attempts, 0), TriedServers.capacity - 1),
@@ -94,7 +95,8 @@ final class PoolPart {
     if let tag, !isSetByServer, case .cookie(_, let maxAge, let secure, let sameSite) = source.pool.affinity {
       let seconds = maxAge.map { $0.nanoseconds / 1_000_000_000 }
       setCookie = memory.keep(
-        AffinityCookie.line(name: source.cookieNames[0], tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite)
+        AffinityCookie.line(
+          name: source.cookieNames[0], tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite)
           + (source.pool.cookiePrivate ? Array("Cache-Control: private\r\n".utf8) : []))
     }
     return ServerRecord(
@@ -206,6 +208,7 @@ final class ListenerPart {
       maximumConnections: max(1, limits.connections), maximumBodyByteCount: limits.bodyByteCount ?? Int64.max,
       maximumConnectionsPerSource: limits.connectionsPerSource ?? 0,
       trusted: builder.addresses(listener.forwardedTrust, listener.forwardedTrustFiles),
+      proxySenders: memory.keep(listener.proxySenders.map { builder.addresses($0.networks, $0.files) }),
       servedBy: Int32(source.servedBy),
       servedByName: memory.keep(servedByNames),
       name: memory.text(listener.name), tls: tls.baseAddress,

@@ -32,10 +32,12 @@ struct WorkerSeed: Sendable {
 struct BindUse: Sendable {
   /// Slot of the listener.
   var listener: Int32
-  /// Connections start with a PROXY header.
-  var startsWithProxyHeader: Bool
+  /// A place in the listener's `proxySenders`; nil unless connections start with a PROXY header.
+  var senders: UInt8?
   var endsTLS = false
   var port: UInt16 = 0
+
+  var startsWithProxyHeader: Bool { senders != nil }
 }
 
 /// A listening socket of this worker.

@@ -1,0 +1,58 @@
+// Up to release 0.3.0, a bind took a PROXY header from every peer, and all headers of a trusted proxy passed. No node can see whether
+// its site depends on that. So the configurations of that time and their successors keep these defaults until they set the keys.
+
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Primitives
+
+struct EarlierDefaults {
+  /// The digests of the accepted configurations that have the earlier defaults.
+  private let file: StateFile<[UInt64]>
+  private let history: ConfigurationHistory
+
+  init(stateDirectory: String) {
+    file = StateFile(stateDirectory + "/earlier-defaults.json", onDamage: .reset)
+    history = ConfigurationHistory(directory: stateDirectory)
+  }
+
+  /// The oldest first.
+  private var accepted: [UInt64] {
+    ((try? history.entries()) ?? []).compactMap { try? history.bytes(of: $0) }.map { StableHash.hash($0) }
+  }
+
+  /// Restores the earlier defaults if the configuration with this digest has them, and returns a warning for each.
+  func restore(in listeners: inout [ListenerConfiguration], digest: UInt64) -> [String] {
+    let places: [Int] = listeners.indices.filter {
+      !listeners[$0].forwardedDropped.isEmpty || listeners[$0].proxySenders.contains(where: \.isDefault)
+    }
+    guard !places.isEmpty, case let accepted = accepted, let last = accepted.last,
+      case let earlier = (try? file.read().value) ?? accepted, earlier.contains(last) || earlier.contains(digest)
+    else { return [] }
+    var warnings: [String] = []
+    for place in places {
+      let subject: String = "listener \(listeners[place].name) still accepts"
+      if listeners[place].proxySenders.contains(where: \.isDefault) {
+        listeners[place].addDefaultSenders(["0.0.0.0/0", "::/0"].compactMap { AddressPrefix($0) })
+        warnings.append(
+          "\(subject) a PROXY header from every peer, as before the upgrade "
+            + "(once all members are upgraded, list the senders in each bind's proxy_from)")
+      }
+      if !exchange(&listeners[place].forwardedDropped, with: []).isEmpty {
+        warnings.append(
+          "\(subject) X-Forwarded-Host, X-Real-IP and Client-Cert from visitors behind its proxies, as before the upgrade "
+            + "(list the headers that the proxies write in forwarded.keep, such as [X-Forwarded-For, X-Forwarded-Proto])"
+        )
+      }
+    }
+    return warnings
+  }
+
+  /// Call this before the configuration enters the history.
+  func note(_ bytes: [UInt8], hasThem: Bool) throws {
+    let (stored, known): ([UInt64]?, [UInt64]) = (try? file.read().value, accepted)
+    let digest: UInt64 = StableHash.hash(bytes)
+    let next: [UInt64] = (stored ?? known).filter { $0 != digest && known.contains($0) } + (hasThem ? [digest] : [])
+    if next != stored { try file.write(next) }
+  }
+}
