@@ -172,11 +172,20 @@ def test_status_names_a_skipped_file_until_it_is_renamed(start, tmp_path):
     wait_until(lambda: "not served" not in str(site.status()["warnings"]), 20, "the end of the warning")
 
 
-def test_a_root_of_the_system_goes_before_a_private_one(check, tmp_path, monkeypatch):
+@pytest.mark.parametrize("store", ["file", "directory"])
+def test_a_root_of_the_system_goes_before_a_private_one(check, tmp_path, tmp_path_factory, monkeypatch, store):
     staging = pki.authority("Staging").intermediate("Pretend").issue(WWW, end=timedelta(days=200))
     files = {"a.pem": staging.pem, "b.pem": LEAF.pem}
     assert "warning" not in check(files)[1]
-    monkeypatch.setenv("SSL_CERT_FILE", ROOT.write_certificate(tmp_path / "system.crt"))
+    if store == "file":
+        monkeypatch.setenv("SSL_CERT_FILE", ROOT.write_certificate(tmp_path / "system.crt"))
+    else:
+        # Ubuntu 22.04 has only the hashed links, and no file at OpenSSL's default path.
+        links = tmp_path_factory.mktemp("links")
+        ROOT.write_certificate(links / "system.crt")
+        subprocess.run(["openssl", "rehash", links], check=True)
+        monkeypatch.setenv("SSL_CERT_DIR", str(links))
+        monkeypatch.setenv("SSL_CERT_FILE", str(links / "absent.pem"))
     assert "a.pem chains to a root CA that this system does not trust" in check(files)[1]
 
 

@@ -10,6 +10,8 @@ struct CertificateFacts: Equatable, Sendable {
   var subject = ""
   var issuer: String
   var issuerHash: UInt
+  /// In DER. It is empty for a revocation list.
+  var issuerName: [UInt8] = []
   var subjectHash: UInt?
   /// `ecdsa`, `rsa`, or OpenSSL's name for another kind.
   var keyKind: String?
@@ -50,6 +52,7 @@ struct CertificateFacts: Equatable, Sendable {
     let subject = X509_get_subject_name(certificate)
     issuer = OpenSSLText.title(of: X509_get_issuer_name(certificate))
     issuerHash = OpenSSLText.hash(of: X509_get_issuer_name(certificate))
+    issuerName = OpenSSLText.der(of: X509_get_issuer_name(certificate))
     self.subject = OpenSSLText.title(of: subject)
     subjectHash = OpenSSLText.hash(of: subject)
     serial = OpenSSLText.written { i2a_ASN1_INTEGER($0, X509_get0_serialNumber(certificate)) }

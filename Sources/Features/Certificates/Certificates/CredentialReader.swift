@@ -31,7 +31,7 @@ final class CredentialReader {
 
   private typealias Parsed = (facts: CertificateFacts, text: String)
 
-  private let library = OSSL_LIB_CTX_new()
+  let library = OSSL_LIB_CTX_new()
   private let provider: OpaquePointer?
   /// The key is the end of the signature, because hashing a whole certificate costs as much as decoding its base64.
   private var authorities: [ArraySlice<UInt8>: (der: [UInt8], parsed: Parsed)] = [:]
@@ -115,8 +115,8 @@ final class CredentialReader {
     return (all ?? []).filter(\.facts.isSelfSigned).map(\.facts.issuerHash)
   }
 
-  func issuers(in bytes: [UInt8]) -> [UInt] {
-    ((try? certificates(in: PEMFile(bytes, path: ""), path: "")) ?? []).map(\.facts.issuerHash)
+  func facts(in bytes: [UInt8]) -> [CertificateFacts] {
+    ((try? certificates(in: PEMFile(bytes, path: ""), path: "")) ?? []).map(\.facts)
   }
 
   private func certificates(in file: PEMFile, path: String) throws(CertificateFault) -> [Parsed] {

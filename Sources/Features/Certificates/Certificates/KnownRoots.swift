@@ -1,8 +1,5 @@
 // The roots that this node knows, and from them the guess how many clients would trust a certificate. Issuers are compared by name.
 
-internal import COpenSSL
-internal import Glibc
-
 /// Reads its files at the first question that needs them.
 final class KnownRoots {
   /// The least trusted comes first. An unknown ACME CA may be a staging CA, which no client trusts.
@@ -10,7 +7,7 @@ final class KnownRoots {
 
   private let stock: CertificateStock
   private lazy var reader = CredentialReader()
-  private lazy var system = Set(reader.roots(in: Self.systemPath))
+  private lazy var system = SystemRoots(reader)
   /// The roots of the configuration, and those that lie beside the certificates.
   private lazy var own = Set(
     stock.shelves.values.flatMap { $0.entries.filter { $1.good?.keyPath == nil && $1.source.exclusion == nil }.keys }
@@ -18,21 +15,14 @@ final class KnownRoots {
 
   init(_ stock: CertificateStock) { self.stock = stock }
 
-  /// As OpenSSL finds it: the environment may name another file.
-  static var systemPath: String {
-    getenv(X509_get_default_cert_file_env()).map { String(cString: $0) }
-      ?? String(cString: X509_get_default_cert_file())
-  }
-
   func lacksIssuer(_ credential: Credential) -> Bool {
-    let issuer = credential.facts.issuerHash
-    return credential.issuerEnd == nil && !system.contains(issuer) && !own.contains(issuer)
+    credential.issuerEnd == nil && !system.hasIssuer(of: credential.facts) && !own.contains(credential.facts.issuerHash)
   }
 
   func trust(in credential: Credential, at now: Int64) -> Trust {
     if credential.facts.isSelfSigned { return .selfSigned }
     if lacksIssuer(credential) || credential.issuerEnd ?? .max <= now { return .brokenChain }
-    let isPublic = ([credential.facts] + credential.parts).contains { system.contains($0.issuerHash) }
+    let isPublic = ([credential.facts] + credential.parts).contains { system.hasIssuer(of: $0) }
     return isPublic ? .publicRoot : credential.isOrdered ? .unknownACME : .privateRoot
   }
 }

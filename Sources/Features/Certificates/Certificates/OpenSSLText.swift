@@ -49,6 +49,12 @@ enum OpenSSLText {
   /// OpenSSL's hash of the canonical form, so that two encodings of one name compare equal.
   static func hash(of name: OpaquePointer?) -> UInt { X509_NAME_hash_ex(name, nil, nil, nil) }
 
+  static func der(of name: OpaquePointer?) -> [UInt8] {
+    var start: UnsafePointer<UInt8>?
+    var count = 0
+    return X509_NAME_get0_der(name, &start, &count) == 1 ? Array(UnsafeBufferPointer(start: start, count: count)) : []
+  }
+
   static func unixSeconds(_ time: UnsafePointer<ASN1_TIME>?) -> Int64? {
     var parts = tm()
     guard let time, ASN1_TIME_to_tm(time, &parts) == 1 else { return nil }

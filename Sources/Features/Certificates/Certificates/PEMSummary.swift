@@ -27,8 +27,8 @@ package struct PEMSummary {
   /// Issuers are compared by name, as in `KnownRoots`.
   package static func arePubliclyTrusted(_ files: [[UInt8]]) -> [Bool] {
     let reader = CredentialReader()
-    let roots = Set(reader.roots(in: KnownRoots.systemPath))
-    return files.map { !roots.isDisjoint(with: reader.issuers(in: $0)) }
+    let roots = SystemRoots(reader)
+    return files.map { reader.facts(in: $0).contains { roots.hasIssuer(of: $0) } }
   }
 
   private static func serials(in block: PEMBlock) -> Set<String> {
