@@ -2,6 +2,7 @@
 // members reach its ports. What it lets through is said in CGate/kernel/ports.bpf.h.
 
 internal import CGate
+internal import Kernel
 package import Primitives
 
 extension KernelGate {
@@ -41,7 +42,13 @@ extension KernelGate {
   package borrowing func hasPortsAttached() -> Bool { afloat_gate_has_ports(gate) == 1 }
 
   /// Whether a program listens on the port outside this process's cgroup namespace, where the gate does not reach.
-  package static func misses(_ port: UInt16) -> Bool { afloat_gate_misses_port(port) == 1 }
+  package static func misses(_ port: UInt16) -> Bool {
+    guard afloat_gate_sees_branch() == 1 else { return false }
+    let listeners = [false, true].flatMap { (try? ConnectionTable.sockets(isUDP: $0)) ?? [] }
+    return listeners.filter { $0.local.port == port }.compactMap(\.cgroup).contains {
+      afloat_gate_misses_group($0) == 1
+    }
+  }
 
   /// Removes it, or an earlier agent's, from this network namespace. False if there was none.
   @discardableResult

@@ -30,7 +30,19 @@ package enum ConnectionReset {
       self.user = user
       self.isDelivering = isDelivering
     }
+
+    fileprivate func matches(_ socket: ListedSocket) -> Bool {
+      if isDelivering, socket.state.isDisjoint(with: .delivering) { return false }
+      if socket.state == .connecting, isRemote || port != nil { return false }
+      if let user, user != socket.raw.message.idiag_uid { return false }
+      if let peer, peer != socket.remote.address { return false }
+      let end = isRemote ? socket.remote : socket.local
+      return end.address == address && end.port == port ?? end.port
+    }
   }
+
+  /// Further connections stay until the next call.
+  private static let maximumCount: Int = 65_536
 
   /// Resets what `ConnectionTable` counts as open and has one of these ends, at most 65,536 connections at a time. Returns how
   /// many those were. Lists every connection: not for a thread that must not block. Needs CAP_NET_ADMIN, and Linux with
@@ -38,25 +50,16 @@ package enum ConnectionReset {
   /// - Parameter spared: connections with these remote addresses stay.
   package static func reset(_ ends: [End], sparing spared: [IPAddress] = []) throws(SystemError) -> Int {
     if ends.isEmpty { return 0 }
-    let raw = (spared.map { End($0, isRemote: true) } + ends).enumerated().map { index, end in
-      var raw = afloat_connection_end()
-      raw.is_spared = index < spared.count ? 1 : 0
-      withUnsafeMutableBytes(of: &raw.address) { $0.copyBytes(from: mapped(end.address)) }
-      withUnsafeMutableBytes(of: &raw.peer) { $0.copyBytes(from: end.peer.map(mapped) ?? []) }
-      raw.has_peer = end.peer == nil ? 0 : 1
-      raw.port = end.port ?? 0
-      raw.is_remote = end.isRemote ? 1 : 0
-      raw.is_closed = end.isDelivering ? 1 : 0
-      raw.user = end.user.map(Int64.init) ?? -1
-      return raw
+    // The list is complete before the first reset, because the kernel's table must not change during a dump.
+    let sparedEnds = spared.map { End($0, isRemote: true) }
+    let found: [inet_diag_msg] = try ListedSocket.list(isUDP: false, in: [.connecting, .sending, .delivering]) {
+      socket in
+      let isMeant = ends.contains { $0.matches(socket) } && !sparedEnds.contains { $0.matches(socket) }
+      return isMeant ? socket.raw.message : nil
     }
-    let result = afloat_reset_connections(raw, Int32(clamping: raw.count))
+    let result = afloat_reset_connections(found, Int32(min(found.count, maximumCount)))
     guard result >= 0 else { throw SystemError("reset connections", code: -result) }
     return Int(result)
-  }
-
-  private static func mapped(_ address: IPAddress) -> [UInt8] {
-    address.family == .v6 ? address.bytes : [UInt8](repeating: 0, count: 10) + [255, 255] + address.bytes
   }
 
   /// The user of a process; nil if it is gone.

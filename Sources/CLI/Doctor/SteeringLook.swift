@@ -15,7 +15,7 @@ package enum SteeringLook {
   }
 
   static func look(_ network: NetworkFacts, _ cluster: ElectorConfiguration) -> [Finding] {
-    judge(network, cluster, portIsTaken: UDPTable.hasPort(port), hasVXLAN: hasVXLAN)
+    judge(network, cluster, portIsTaken: ConnectionTable.hasUDPPort(port), hasVXLAN: hasVXLAN)
   }
 
   /// Nil if the kernel's modules are not listed here, as in a container.

@@ -220,15 +220,6 @@ struct HostJudgementTests {
     #expect(clocks("kvm-clock", 1, .seconds(90)) == [.note])
   }
 
-  @Test("the port of the heartbeats is found in the kernel's table")
-  func ports() {
-    let table = """
-         sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
-        12: 00000000:1BA4 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 12345 2 0000000000000000 0
-      """
-    #expect(UDPTable.hasPort(7076, in: table) && !UDPTable.hasPort(7077, in: table))
-  }
-
   @Test("the verdict is that of the worst finding, and findings are read by area")
   func verdicts() {
     let one = Finding(.members, .note, "a")

@@ -24,7 +24,7 @@ package struct BindGrader: Sendable {
   static func readBinds(for vips: [VIPConfiguration]) -> Binds {
     var binds: Binds = [:]
     for (isUDP, ports) in Dictionary(grouping: Set(vips.flatMap(\.requiredPorts)), by: \.isUDP) {
-      let all: [Endpoint] = IPv6OnlySockets.listenersByFamily(isUDP: isUDP)
+      let all: [Endpoint] = ConnectionTable.listenersByFamily(isUDP: isUDP)
       for port in ports { binds[port] = Set(all.filter { $0.port == port.number }.map(\.address)) }
     }
     return binds

@@ -213,7 +213,7 @@ final class RequirementLoop {
     let held: [IPAddress] = needsAddresses ? NetlinkConnection.ownAddresses() : []
     for (isUDP, group) in Dictionary(grouping: ports.keys, by: { $0.port?.isUDP == true }) {
       guard let all = try? ConnectionTable.sockets(isUDP: isUDP) else { continue }
-      let ipv6Only: Set<UInt64> = needsAddresses ? IPv6OnlySockets.inodes(isUDP: isUDP) : []
+      let ipv6Only: Set<UInt64> = Set(all.filter(\.isIPv6Only).map(\.inode))
       for kind in group {
         let sockets: [UInt64: IPAddress] = all.filter { $0.local.port == kind.port?.number }.reduce(into: [:]) {
           $0[$1.inode] = $1.local.address

@@ -69,8 +69,10 @@ int afloat_gate_dismiss(const struct afloat_gate *gate, const uint8_t *address);
 int afloat_gate_attach_ports(const struct afloat_gate *gate);
 // 1 if this gate is attached there in both directions.
 int afloat_gate_has_ports(const struct afloat_gate *gate);
-// 1 if a program listens on this port, by TCP or UDP, outside the control groups that this process sees. The gate misses it then.
-int afloat_gate_misses_port(uint16_t port);
+// 1 if the root of the control groups that this process sees is not the host's root.
+int afloat_gate_sees_branch(void);
+// 1 if the control group with this id lies outside those that this process sees. The gate misses its sockets then.
+int afloat_gate_misses_group(uint64_t id);
 // Removes the programs of this or an earlier agent of this network namespace. How many were removed, or a negative errno.
 int afloat_gate_detach_ports(void);
 

@@ -71,7 +71,7 @@ extension FirstJob {
 
   /// A dual-stack socket gives the wildcards of both families.
   static func binds(of port: TransportPort) -> [IPAddress] {
-    IPv6OnlySockets.listenersByFamily(isUDP: port.isUDP).filter { $0.port == port.number }.map(\.address)
+    ConnectionTable.listenersByFamily(isUDP: port.isUDP).filter { $0.port == port.number }.map(\.address)
   }
 
   /// The status names a program that does not listen at all.

@@ -18,14 +18,10 @@ enum ProgramPorts {
     }
     let files: Set<String> = Set(pids.flatMap(openFiles))
     var ports: Set<TransportPort> = []
-    for table in files.isEmpty ? [] : ["tcp", "tcp6", "udp", "udp6"] {
-      let isUDP: Bool = table.hasPrefix("udp")
-      for line in text("/proc/net/\(table)").split(separator: "\n") {
-        let words: [Substring] = line.split(separator: " ")
-        guard words.count > 9, words[3] == (isUDP ? "07" : "0A"), files.contains("socket:[\(words[9])]"),
-          let number: UInt16 = UInt16(words[1].suffix(4), radix: 16), number < firstEphemeralPort
-        else { continue }
-        ports.insert(TransportPort(number, isUDP: isUDP))
+    for isUDP in [false, true] {
+      for socket in (try? ConnectionTable.sockets(isUDP: isUDP)) ?? []
+      where files.contains("socket:[\(socket.inode)]") && socket.local.port < firstEphemeralPort {
+        ports.insert(TransportPort(socket.local.port, isUDP: isUDP))
       }
     }
     return ports
