@@ -201,7 +201,7 @@ let targets: [[Target]] = [
       module("Intents", ["Primitives"]),
       module("Templates"),
       module("DebianPostgreSQL", ["Kernel", "Primitives"], optimized: .never),
-      module("FirewallRules", ["Kernel", "Primitives"], optimized: .forSize),
+      module("FirewallRules", ["APIModel", "Kernel", "Primitives"], optimized: .forSize),
       module(
         "Settings",
         [

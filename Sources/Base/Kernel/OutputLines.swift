@@ -1,5 +1,7 @@
 // The output of a program, as lines for a log.
 
+internal import Primitives
+
 /// Bytes into lines of text. A line that is too long is cut, what follows of it is dropped.
 package struct OutputLines {
   package static let longestLine = 512
@@ -22,7 +24,7 @@ package struct OutputLines {
 
   /// Call at the end: a last line may lack its newline. Lines of nothing are left out.
   package mutating func finish(_ line: (String) -> Void) {
-    let text = String(decoding: partial.reversed().drop { $0 <= 32 }.reversed(), as: UTF8.self)
+    let text = String(decoding: partial.trimmingEnd { $0 <= 32 }, as: UTF8.self)
     if !text.isEmpty { line(Sandbox.explained(isCut ? text + " …" : text)) }
     partial = []
     isCut = false

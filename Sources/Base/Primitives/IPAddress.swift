@@ -1,5 +1,9 @@
 // IPv4 and IPv6 addresses, prefixes and endpoints, without the system's resolver or Foundation.
 
+internal import var Glibc.AF_INET
+internal import var Glibc.AF_INET6
+internal import func Glibc.inet_pton
+
 /// An IPv4 or IPv6 address. Sixteen bytes in network order; an IPv4 address occupies the last four.
 package struct IPAddress: Hashable, Comparable, Codable, Sendable, CustomStringConvertible {
   package enum Family: UInt8, Codable, Sendable { case v4 = 4, v6 = 6 }
@@ -43,77 +47,12 @@ package struct IPAddress: Hashable, Comparable, Codable, Sendable, CustomStringC
   /// Parses dotted-decimal IPv4 (four numbers, no leading zeros) or IPv6 (RFC 4291 section 2.2, with an embedded IPv4 tail;
   /// no zone). Nil if `text` is neither.
   package init?(_ text: some StringProtocol) {
-    if text.utf8.contains(UInt8(ascii: ":")) {
-      guard let value = Self.parseV6(Array(text.utf8)) else { return nil }
-      self.init(v6High: value.high, low: value.low)
-    } else {
-      guard let value = Self.parseV4(Array(text.utf8)) else { return nil }
-      self.init(v4: value)
-    }
-  }
-
-  private static func parseV4(_ bytes: [UInt8]) -> UInt32? {
-    let parts = bytes.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-    guard parts.count == 4 else { return nil }
-    var value: UInt32 = 0
-    for part in parts {
-      guard (1...3).contains(part.count), part.allSatisfy({ (48...57).contains($0) }) else { return nil }
-      if part.count > 1, part.first == UInt8(ascii: "0") { return nil }
-      let number = part.reduce(UInt32(0)) { $0 * 10 + UInt32($1 - 48) }
-      guard number <= 255 else { return nil }
-      value = value << 8 | number
-    }
-    return value
-  }
-
-  private static func parseV6(_ bytes: [UInt8]) -> (high: UInt64, low: UInt64)? {
-    // Split at "::" if there is one; each side is a list of groups.
-    var gapAt: Int?
-    var index = 0
-    while index + 1 < bytes.count {
-      if bytes[index] == UInt8(ascii: ":"), bytes[index + 1] == UInt8(ascii: ":") {
-        if gapAt != nil { return nil }
-        gapAt = index
-        index += 1
-      }
-      index += 1
-    }
-    let left: [UInt16]?
-    let right: [UInt16]
-    if let gapAt {
-      left = gapAt == 0 ? [] : groups(Array(bytes[..<gapAt]), mayEndInV4: false)
-      guard let tail = gapAt + 2 == bytes.count ? [] : groups(Array(bytes[(gapAt + 2)...]), mayEndInV4: true) else {
-        return nil
-      }
-      right = tail
-    } else {
-      left = groups(bytes, mayEndInV4: true)
-      right = []
-    }
-    guard let left else { return nil }
-    let count = left.count + right.count
-    guard gapAt == nil ? count == 8 : count <= 7 else { return nil }
-    let all = left + [UInt16](repeating: 0, count: 8 - count) + right
-    let high = all[0..<4].reduce(UInt64(0)) { $0 << 16 | UInt64($1) }
-    let low = all[4..<8].reduce(UInt64(0)) { $0 << 16 | UInt64($1) }
-    return (high, low)
-  }
-
-  private static func groups(_ bytes: [UInt8], mayEndInV4: Bool) -> [UInt16]? {
-    let parts = bytes.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
-    var result: [UInt16] = []
-    for (position, part) in parts.enumerated() {
-      if position == parts.count - 1, mayEndInV4, part.contains(UInt8(ascii: ".")) {
-        guard let value = parseV4(Array(part)) else { return nil }
-        result += [UInt16(truncatingIfNeeded: value >> 16), UInt16(truncatingIfNeeded: value)]
-        continue
-      }
-      guard (1...4).contains(part.count), let text = String(validating: part, as: UTF8.self),
-        let number = UInt16(text, radix: 16), part.first != UInt8(ascii: "+"), part.first != UInt8(ascii: "-")
-      else { return nil }
-      result.append(number)
-    }
-    return result
+    let isV6 = text.utf8.contains(UInt8(ascii: ":"))
+    var words: (UInt64, UInt64) = (0, 0)
+    // C would stop reading at a NUL, and accept the text before it.
+    guard !text.utf8.contains(0), inet_pton(isV6 ? AF_INET6 : AF_INET, String(text), &words) == 1 else { return nil }
+    let (high, low) = (UInt64(bigEndian: words.0), UInt64(bigEndian: words.1))
+    self = isV6 ? IPAddress(v6High: high, low: low) : IPAddress(v4: UInt32(high >> 32))
   }
 
   /// Dotted decimal, or RFC 5952 for IPv6 (lower case, longest run of zeros of at least two groups shortened).

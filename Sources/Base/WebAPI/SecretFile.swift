@@ -1,6 +1,7 @@
 // Files with tokens or keys. The agent reads them for its children. No error quotes their content.
 
 internal import Kernel
+internal import Primitives
 
 package enum SecretFile {
   /// A longer file is refused.
@@ -37,8 +38,8 @@ package enum SecretFile {
       .filter { !$0.isEmpty && !$0.hasPrefix("#") && !$0.hasPrefix(";") }
   }
 
-  static func trimmed(_ bytes: some Collection<UInt8>) -> String {
-    String(decoding: bytes.drop { $0 <= 32 }.reversed().drop { $0 <= 32 }.reversed(), as: UTF8.self)
+  static func trimmed(_ bytes: some BidirectionalCollection<UInt8>) -> String {
+    String(decoding: bytes.trimmingEnds { $0 <= 32 }, as: UTF8.self)
   }
 
   static func isWord(_ text: String) -> Bool { !text.isEmpty && text.utf8.allSatisfy { (33..<127).contains($0) } }

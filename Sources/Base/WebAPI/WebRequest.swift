@@ -38,11 +38,10 @@ package struct WebRequest: Sendable {
   }
 
   package static func escape(_ text: String) -> String {
-    text.utf8.map { byte in
+    Hexadecimal.percentEncoded(text.utf8) { byte in
       let character = Character(Unicode.Scalar(byte))
-      if byte < 128, character.isLetter || character.isNumber || "-._~".contains(character) { return String(character) }
-      return (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-    }.joined()
+      return character.isLetter || character.isNumber || "-._~".contains(character)
+    }
   }
 }
 

@@ -1,6 +1,8 @@
 // The HTTP/1.1 answers of the local API, read strictly and within limits (RFC 9112): counted, chunked, or ended by close.
 // The agent is trusted, what answers on a path that somebody typed is not.
 
+internal import Primitives
+
 /// A complete answer.
 struct HTTPAnswer: Equatable, Sendable {
   var status: Int
@@ -171,10 +173,5 @@ package struct ResponseReader: Sendable {
 
 extension Substring {
   /// Without spaces and tabs at both ends.
-  fileprivate var trimmed: Substring {
-    var text = self
-    while let first = text.first, first == " " || first == "\t" { text.removeFirst() }
-    while let last = text.last, last == " " || last == "\t" { text.removeLast() }
-    return text
-  }
+  fileprivate var trimmed: Substring { trimmingEnds { $0 == " " || $0 == "\t" } }
 }

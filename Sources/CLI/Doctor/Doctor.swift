@@ -217,8 +217,7 @@ package struct Doctor: Sendable {
     findings += agent.vips.compactMap(\.reach).filter(\.confirmed).map { Finding(.agent, .ok, $0.summary) }
     if let membership = agent.membership { findings += ZoneLook.judge(membership) }
     if let loaded, let running = agent.members.first(where: \.isSelf)?.configuration {
-      let digits = String(loaded.configuration.digest, radix: 16)
-      if String(repeating: "0", count: 16 - digits.count) + digits != running {
+      if Hexadecimal.text(loaded.configuration.digest, digits: 16) != running {
         findings.append(
           Finding(
             .agent, .warning, "the agent runs a configuration that differs from \(configurationFile)",
@@ -312,7 +311,7 @@ package struct Doctor: Sendable {
     if let configuration {
       findings += FirewallLook.look(cluster, configuration, network, served: served, zonePort: zonePort, silent: silent)
     }
-    let portIsTaken = UDPTable.hasPort(cluster.group.port)
+    let portIsTaken = ConnectionTable.hasUDPPort(cluster.group.port)
     if agent == nil, portIsTaken {
       findings.append(
         Finding(
@@ -344,23 +343,5 @@ package struct Doctor: Sendable {
       port: cluster.group.port)
     findings += heard.remarks + heard.members.flatMap { ReachWords.judge($0, setting) }
     return (stalls, heard.members)
-  }
-}
-
-/// UDP sockets of this network namespace.
-package enum UDPTable {
-  static func hasPort(_ port: UInt16) -> Bool {
-    ["/proc/net/udp", "/proc/net/udp6"].contains { path in
-      SystemFile.text(path).map { hasPort(port, in: $0) } ?? false
-    }
-  }
-
-  /// The same of a table's text (proc_pid_net(5)): `sl LOCAL:PORT REMOTE:PORT …` in hexadecimal, after a heading.
-  package static func hasPort(_ port: UInt16, in table: String) -> Bool {
-    table.split(separator: "\n").dropFirst().contains { line in
-      let words = line.split(separator: " ")
-      guard words.count > 1, let colon = words[1].lastIndex(of: ":") else { return false }
-      return UInt16(words[1][words[1].index(after: colon)...], radix: 16) == port
-    }
   }
 }

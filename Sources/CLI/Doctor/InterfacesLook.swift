@@ -75,9 +75,7 @@ package struct NetworkFacts: Sendable {
 enum SystemFile {
   static func text(_ path: String) -> String? {
     guard let bytes = try? Files.readIfThere(path, limit: 1 << 20) else { return nil }
-    var text = String(decoding: bytes, as: UTF8.self)
-    while text.last == "\n" || text.last == " " { text.removeLast() }
-    return text
+    return String(String(decoding: bytes, as: UTF8.self).trimmingEnd { $0 == "\n" || $0 == " " })
   }
 
   static func number(_ path: String) -> Int? { text(path).flatMap { Int($0) } }

@@ -7,7 +7,7 @@ extension StringProtocol {
     split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }.map { String($0) }
   }
   var fields: [String] { split(whereSeparator: \.isWhitespace).map { String($0) } }
-  var trimmed: String { String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed()) }
+  var trimmed: String { String(trimmingEnds(while: \.isWhitespace)) }
   func parts(_ separator: Character) -> [String] {
     split(separator: separator, omittingEmptySubsequences: false).map { String($0) }
   }

@@ -1,5 +1,7 @@
 // A tree of YAML with comments, and its text. Libraries write no comments, and this file is meant to be kept and edited.
 
+import Primitives
+
 enum YAML: Hashable, ExpressibleByStringLiteral {
   /// Written as it is: our own words and numbers.
   case word(String)
@@ -68,7 +70,8 @@ enum YAML: Hashable, ExpressibleByStringLiteral {
     let escapes: [Unicode.Scalar: String] = ["\n": "\\n", "\r": "\\r", "\t": "\\t", "\"": "\\\"", "\\": "\\\\"]
     let pieces = text.unicodeScalars.map { scalar -> String in
       if let escape = escapes[scalar] { return escape }
-      return (32...126).contains(scalar.value) ? String(scalar) : "\\U" + scalar.value.hex(digits: 8)
+      return (32...126).contains(scalar.value)
+        ? String(scalar) : "\\U" + Hexadecimal.text(UInt64(scalar.value), digits: 8)
     }
     return "\"" + pieces.joined() + "\""
   }
@@ -112,11 +115,5 @@ struct Mapping: Hashable {
     let name = (1...).lazy.map { $0 == 1 ? stem : "\(stem)-\($0)" }.first { !taken.contains($0) } ?? stem
     entries.append(Entry(key: name, value: value))
     return name
-  }
-}
-
-extension BinaryInteger {
-  func hex(digits: Int) -> String {
-    String((String(repeating: "0", count: digits) + String(self, radix: 16)).suffix(digits))
   }
 }

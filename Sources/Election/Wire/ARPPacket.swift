@@ -1,5 +1,7 @@
 // ARP packets of others, as they arrive (RFC 826): who says to have which address. The layout is drawn in ARPAnnouncement.
 
+internal import Primitives
+
 package struct ARPPacket: Hashable, Sendable {
   /// 1 asks, 2 answers; others exist and are nobody's business here.
   package var operation: UInt16
@@ -24,9 +26,6 @@ package struct ARPPacket: Hashable, Sendable {
 extension MACAddress: CustomStringConvertible {
   /// `02:00:5e:00:53:01`.
   package var description: String {
-    (0..<6).map { position in
-      let digits = String(value >> UInt64(40 - 8 * position) & 0xff, radix: 16)
-      return digits.count < 2 ? "0" + digits : digits
-    }.joined(separator: ":")
+    (0..<6).map { Hexadecimal.text(value >> UInt64(40 - 8 * $0) & 0xff, digits: 2) }.joined(separator: ":")
   }
 }

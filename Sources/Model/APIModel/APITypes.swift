@@ -2,6 +2,8 @@
 // RFC 3339 text, and optional fields that are written as `null` instead of being left out, so that a script can rely on
 // the key.
 
+internal import FoundationEssentials
+
 /// An optional field that is written as `null` when it has no value; absent or null when read is no value.
 @propertyWrapper
 package struct OrNull<Value: Codable & Equatable & Sendable>: Codable, Equatable, Sendable {
@@ -49,50 +51,31 @@ package struct APITime: Codable, Hashable, Comparable, Sendable, CustomStringCon
   /// Since 1970-01-01T00:00:00Z, without leap seconds.
   package var unixNanoseconds: Int64
 
+  /// For whole seconds only. A `Date` is a floating-point number, and would print every second millisecond one too low.
+  private static let style: Date.ISO8601FormatStyle = Date.ISO8601FormatStyle()
+  /// The start of the year 2262, in which the nanoseconds outgrow Int64.
+  private static let endSeconds: Double = 9_214_646_400
+
   package init(unixNanoseconds: Int64) { self.unixNanoseconds = unixNanoseconds }
 
-  /// Parses `YYYY-MM-DDTHH:MM:SS[.fraction]Z`. Nil for anything else.
+  /// Parses `YYYY-MM-DDTHH:MM:SS[.fraction]Z`. Nil for anything else, and for a day that the calendar lacks.
   package init?(_ text: String) {
-    let bytes = Array(text.utf8)
-    func number(_ range: Range<Int>) -> Int64? {
-      guard range.upperBound <= bytes.count else { return nil }
-      var value: Int64 = 0
-      for byte in bytes[range] {
-        guard (48...57).contains(byte) else { return nil }
-        value = value * 10 + Int64(byte - 48)
-      }
-      return value
-    }
-    guard bytes.count >= 20, bytes[4] == 45, bytes[7] == 45, bytes[10] == 84, bytes[13] == 58, bytes[16] == 58,
-      bytes.last == 90, let year = number(0..<4), let month = number(5..<7), let day = number(8..<10),
-      let hour = number(11..<13), let minute = number(14..<16), let second = number(17..<19),
-      // Int64 nanoseconds reach from 1677 to 2262.
-      (1970...2261).contains(year), (1...12).contains(month), (1...31).contains(day), hour < 24, minute < 60,
-      second < 60
+    let parts = text.dropLast().split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
+    let (whole, fraction) = (parts[0] + "Z", parts.count == 2 ? parts[1] : "0")
+    // Foundation reads 31 February as 3 March, so the date must give the same text again.
+    guard text.last == "Z", let date = try? Self.style.parse(String(whole)), Self.style.format(date) == whole,
+      (0..<Self.endSeconds).contains(date.timeIntervalSince1970),
+      (1...9).contains(fraction.utf8.count), fraction.utf8.allSatisfy({ (48...57).contains($0) }),
+      let nanoseconds = Int64((fraction + "00000000").prefix(9))
     else { return nil }
-    var fraction: Int64 = 0
-    let digits = bytes[19..<(bytes.count - 1)]
-    if let point = digits.first {
-      guard point == 46, (2...10).contains(digits.count), let value = number(20..<(bytes.count - 1)) else { return nil }
-      fraction = value
-      for _ in 0..<(10 - digits.count) { fraction *= 10 }
-    }
-    let days = Self.dayNumber(year: year, month: month, day: day)
-    unixNanoseconds = (((days * 24 + hour) * 60 + minute) * 60 + second) * 1_000_000_000 + fraction
+    unixNanoseconds = Int64(date.timeIntervalSince1970) * 1_000_000_000 + nanoseconds
   }
 
   package var description: String {
-    let milliseconds = Self.floorDivide(unixNanoseconds, 1_000_000)
-    let seconds = Self.floorDivide(milliseconds, 1_000)
-    let days = Self.floorDivide(seconds, 86_400)
-    let ofDay = seconds - days * 86_400
-    let date = Self.date(dayNumber: days)
-    func pad(_ value: Int64, _ width: Int) -> String {
-      let text = String(value)
-      return String(repeating: "0", count: max(0, width - text.utf8.count)) + text
-    }
-    return pad(date.year, 4) + "-" + pad(date.month, 2) + "-" + pad(date.day, 2) + "T" + pad(ofDay / 3_600, 2) + ":"
-      + pad(ofDay / 60 % 60, 2) + ":" + pad(ofDay % 60, 2) + "." + pad(milliseconds - seconds * 1_000, 3) + "Z"
+    var (seconds, nanoseconds) = unixNanoseconds.quotientAndRemainder(dividingBy: 1_000_000_000)
+    if nanoseconds < 0 { (seconds, nanoseconds) = (seconds - 1, nanoseconds + 1_000_000_000) }
+    let whole = Self.style.format(Date(timeIntervalSince1970: Double(seconds)))
+    return "\(whole.dropLast()).\(String(1_000 + nanoseconds / 1_000_000).dropFirst())Z"
   }
 
   package init(from decoder: any Decoder) throws {
@@ -109,30 +92,6 @@ package struct APITime: Codable, Hashable, Comparable, Sendable, CustomStringCon
   }
 
   package static func < (left: APITime, right: APITime) -> Bool { left.unixNanoseconds < right.unixNanoseconds }
-
-  private static func floorDivide(_ value: Int64, _ by: Int64) -> Int64 {
-    value >= 0 ? value / by : -((by - 1 - value) / by)
-  }
-
-  /// Days since 1970-01-01 in the proleptic Gregorian calendar; years start in March, so that the leap day comes last.
-  private static func dayNumber(year: Int64, month: Int64, day: Int64) -> Int64 {
-    let shifted = month <= 2 ? year - 1 : year
-    let era = floorDivide(shifted, 400)
-    let yearOfEra = shifted - era * 400
-    let dayOfYear = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1
-    return era * 146_097 + yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear - 719_468
-  }
-
-  private static func date(dayNumber: Int64) -> (year: Int64, month: Int64, day: Int64) {
-    let shifted = dayNumber + 719_468
-    let era = floorDivide(shifted, 146_097)
-    let dayOfEra = shifted - era * 146_097
-    let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-    let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-    let month = (5 * dayOfYear + 2) / 153
-    let year = yearOfEra + era * 400 + (month >= 10 ? 1 : 0)
-    return (year, month < 10 ? month + 3 : month - 9, dayOfYear - (153 * month + 2) / 5 + 1)
-  }
 }
 
 /// What an operator needs to know first.

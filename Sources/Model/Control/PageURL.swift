@@ -1,5 +1,7 @@
 // An http or https URL, spelled as a browser sends it.
 
+internal import Primitives
+
 package struct PageURL: Codable, Hashable, Sendable, CustomStringConvertible {
   /// A longer URL is refused.
   package static let largestByteCount: Int = 2048
@@ -70,9 +72,6 @@ package struct PageURL: Codable, Hashable, Sendable, CustomStringConvertible {
   }
 
   private static func encoded(_ bytes: ArraySlice<UInt8>, _ marks: String) -> String {
-    bytes.reduce(into: "") { text, byte in
-      if byte &- 33 < 94 && !marks.utf8.contains(byte) { return text.unicodeScalars.append(Unicode.Scalar(byte)) }
-      text += (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-    }
+    Hexadecimal.percentEncoded(bytes) { !marks.utf8.contains($0) }
   }
 }

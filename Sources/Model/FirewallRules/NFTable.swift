@@ -1,5 +1,6 @@
 // One table of nftables with its sets, which turns the expressions of a rule into conditions and verdicts.
 
+internal import APIModel
 internal import Primitives
 
 struct NFTable {

@@ -2,6 +2,7 @@
 // Rules of iptables-nft are among them. nft does not print the options of their extensions, and iptables-save misprints native
 // rules, so each rule comes from the tool that can read it.
 
+internal import APIModel
 internal import FoundationEssentials
 internal import Primitives
 

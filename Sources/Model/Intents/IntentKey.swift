@@ -89,16 +89,7 @@ package struct IntentValue: Hashable, Sendable {
   }
 
   private static func escape(_ text: String) -> String {
-    var result: [UInt8] = []
-    let digits = Array("0123456789ABCDEF".utf8)
-    for byte in text.utf8 {
-      if byte > 0x20, byte < 0x7f, byte != UInt8(ascii: "%") {
-        result.append(byte)
-      } else {
-        result += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-      }
-    }
-    return String(decoding: result, as: UTF8.self)
+    Hexadecimal.percentEncoded(text.utf8) { $0 != UInt8(ascii: "%") }
   }
 
   private static func unescape(_ text: Substring) -> String? {

@@ -21,7 +21,7 @@ extension Intents {
 
   package var text: String {
     let body = body
-    return body + "end \(registers.count) \(Self.hexadecimal(StableHash.hash(body.utf8)))\n"
+    return body + "end \(registers.count) \(Hexadecimal.text(StableHash.hash(body.utf8), digits: 16))\n"
   }
 
   private var body: String {
@@ -36,11 +36,6 @@ extension Intents {
 
   private static func line(_ key: String, _ register: IntentRegister) -> String {
     "\(key) \(register.stamp.counter) \(register.stamp.author) \(register.value?.text ?? "-")\n"
-  }
-
-  private static func hexadecimal(_ value: UInt64) -> String {
-    let digits = String(value, radix: 16)
-    return String(repeating: "0", count: 16 - digits.utf8.count) + digits
   }
 
   /// Reads a text; accepts exactly what `text` writes, refuses everything else without a guess.

@@ -1,6 +1,7 @@
 // The htpasswd files of routes. No message repeats a line of such a file, because it may hold a password.
 
 import Control
+import Primitives
 
 extension Configuration {
   private static let maximumPasswordFileByteCount = 1 << 20
@@ -62,8 +63,7 @@ extension Configuration {
     let lines = bytes.dropFirst(bytes.starts(with: [0xef, 0xbb, 0xbf]) ? 3 : 0).split(
       separator: 10, omittingEmptySubsequences: false)
     for (number, raw) in zip(1..., lines) {
-      var trimmed = raw.drop { $0 <= 32 }
-      while let last = trimmed.last, last <= 32 { trimmed.removeLast() }
+      let trimmed = raw.trimmingEnds { $0 <= 32 }
       if trimmed.isEmpty || trimmed.first == UInt8(ascii: "#") { continue }
       guard !trimmed.contains(where: { $0 < 32 }), let line = String(validating: trimmed, as: UTF8.self) else {
         throw refusal("its line \(number) is not plain text (save the file as UTF-8)")

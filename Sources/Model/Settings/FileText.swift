@@ -1,6 +1,8 @@
 // The bytes of a configuration file as text. Editors, Windows and templates save the same file in several ways: the ones that can
 // mean only one thing are taken as the clean file.
 
+internal import FoundationEssentials
+
 package enum FileText {
   /// Throws where the bytes are no text, or too many.
   static func decode(_ bytes: [UInt8]) throws(Problem) -> String {
@@ -19,10 +21,8 @@ package enum FileText {
 
   private static func characters(_ bytes: [UInt8]) throws(Problem) -> String {
     var text: String
-    if let isLittleEndian = orderOfUTF16(bytes) {
-      guard let decoded = String(validating: units(bytes, isLittleEndian: isLittleEndian), as: UTF16.self),
-        bytes.count.isMultiple(of: 2)
-      else {
+    if let encoding = encodingOfUTF16(bytes) {
+      guard let decoded = String(bytes: bytes, encoding: encoding), bytes.count.isMultiple(of: 2) else {
         throw Problem(Position(line: 1, column: 1), "the file looks like UTF-16 and is damaged", "save it as UTF-8")
       }
       text = decoded
@@ -36,21 +36,13 @@ package enum FileText {
     return text
   }
 
-  /// Whether UTF-16 has its low bytes first; nil for other text. Without a byte-order mark the first letter tells, which is ASCII
-  /// in every configuration.
-  private static func orderOfUTF16(_ bytes: [UInt8]) -> Bool? {
+  /// Nil for other text. Without a byte-order mark the first letter tells, which is ASCII in every configuration.
+  private static func encodingOfUTF16(_ bytes: [UInt8]) -> String.Encoding? {
     guard bytes.count >= 4 else { return nil }
     switch (bytes[0], bytes[1], bytes[2], bytes[3]) {
-    case (0xff, 0xfe, _, _), (1..., 0, 1..., 0): return true
-    case (0xfe, 0xff, _, _), (0, 1..., 0, 1...): return false
+    case (0xff, 0xfe, _, _), (1..., 0, 1..., 0): return .utf16LittleEndian
+    case (0xfe, 0xff, _, _), (0, 1..., 0, 1...): return .utf16BigEndian
     default: return nil
-    }
-  }
-
-  private static func units(_ bytes: [UInt8], isLittleEndian: Bool) -> [UInt16] {
-    stride(from: 0, to: bytes.count - 1, by: 2).map { index in
-      let (first, second) = (UInt16(bytes[index]), UInt16(bytes[index + 1]))
-      return isLittleEndian ? second << 8 | first : first << 8 | second
     }
   }
 

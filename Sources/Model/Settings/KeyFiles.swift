@@ -37,8 +37,7 @@ package enum ClusterKey {
   /// The line that `afloat keygen` prints, without its end.
   package static func line(_ key: [UInt8]) -> String {
     precondition(key.count == byteCount)
-    let digits = Array("0123456789abcdef")
-    return label + String(key.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] })
+    return label + Hexadecimal.text(key)
   }
 
   /// Nil unless `bytes` are exactly that line, with or without an end of line.

@@ -1,6 +1,7 @@
 // `error_pages:` of a listener or a pool, and its files: a body alone, or a whole HTTP answer as HAProxy's error files are.
 
 import Control
+import Primitives
 
 extension Reader {
   func errorPages(_ field: Field) -> [ErrorPage] {
@@ -82,7 +83,7 @@ extension ErrorPage {
     while true {
       var line = rest.prefix { $0 != 10 }
       rest = rest.dropFirst(line.count + 1)
-      while let last = line.last, last <= 32 { line.removeLast() }
+      line = line.trimmingEnd { $0 <= 32 }
       if line.isEmpty { break }
       guard line.endIndex <= Self.maximumHeadByteCount else {
         throw FileFault(cause: "its header section is larger than 8 KiB", isAbsent: false)

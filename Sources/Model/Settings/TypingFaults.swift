@@ -2,6 +2,8 @@
 // typographic quotes, Markdown fences. Text may contain them, so they are looked for only in a file that has errors, and are
 // blamed only if the file gets better without them.
 
+internal import Primitives
+
 /// A line with such a character, and the line as it should be.
 struct TypingFault {
   var position: Position
@@ -261,8 +263,7 @@ extension Unicode.Scalar {
 
   /// `a non-breaking space (U+00A0)`.
   fileprivate var words: String {
-    let digits = String(value, radix: 16, uppercase: true)
-    let code = "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
+    let code = "U+" + Hexadecimal.text(UInt64(value), digits: 4, uppercase: true)
     let name =
       switch self {
       case "\t": "a tab"

@@ -82,8 +82,7 @@ package enum AffinityCookie {
   package static func line(
     name: String, tag: UInt64, maxAgeSeconds: Int64?, secure: Bool, sameSite: String?
   ) -> [UInt8] {
-    var digits = String(tag, radix: 16)
-    digits = String(repeating: "0", count: 16 - digits.utf8.count) + digits
+    let digits = Hexadecimal.text(tag, digits: 16)
     var text = "Set-Cookie: \(name)=\(digits); Path=/; HttpOnly"
     if let maxAgeSeconds { text += "; Max-Age=\(maxAgeSeconds)" }
     if secure { text += "; Secure" }

@@ -89,6 +89,16 @@ import Testing
     #expect(APITime(text) == time)
   }
 
+  @Test("every millisecond reads back, and a fraction keeps its nanoseconds") func fractions() {
+    for milliseconds in Int64(0)..<1_000 {
+      let time = APITime(unixNanoseconds: (1_795_222_923_000 + milliseconds) * 1_000_000)
+      #expect(APITime(time.description) == time)
+    }
+    #expect(APITime("1970-01-01T00:00:01.5Z")?.unixNanoseconds == 1_500_000_000)
+    #expect(APITime("2261-12-31T23:59:59.999999999Z")?.unixNanoseconds == 9_214_646_399_999_999_999)
+    #expect(APITime(unixNanoseconds: -1).description == "1969-12-31T23:59:59.999Z")
+  }
+
   @Test("every day of four centuries reads back") func everyDay() {
     for day in stride(from: Int64(0), to: 106_000, by: 7) {
       let time = APITime(unixNanoseconds: (day * 86_400 + 86_399) * 1_000_000_000)
@@ -102,6 +112,9 @@ import Testing
       "", "now", "2026-11-21", "2026-11-21T01:02:03", "2026-13-21T01:02:03Z", "2026-11-21T24:02:03Z",
       "2026-11-21T01:02:03.Z",
       "2026-11-21T01:02:03.1234567890Z", "2026-11-21 01:02:03Z", "2026-11-21T01:02:03+01:00", "1969-01-01T00:00:00Z",
+      "2027-02-31T00:00:00Z", "2027-02-29T00:00:00Z", "2027-04-31T00:00:00.5Z", "2027-2-1T0:0:0Z",
+      "2027-02-01T23:59:60Z",
+      "2027-02-01T00:00:00ZZ", "2027-02-01T00:00:00.+5Z", "2027-02-01T00:00:00.1.2Z", "2262-01-01T00:00:00Z", "Z",
     ]) func noTimes(_ text: String)
   { #expect(APITime(text) == nil) }
 }

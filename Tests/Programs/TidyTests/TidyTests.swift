@@ -94,7 +94,7 @@ import Testing
     "HAProxyFeature": agentKit.union(["RuntimeAPI"]),
     "BGPFeature": agentKit.union(["BGP"]),
     "AdoptionFeature": agentKit.union(["Fitness", "Wire"]),
-    "FirewallRules": ["Kernel", "Primitives"],
+    "FirewallRules": ["APIModel", "Kernel", "Primitives"],
     "DebianPostgreSQL": ["Kernel", "Primitives"],
     "Doctor": [
       "BGP", "APIModel", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control",
@@ -133,6 +133,9 @@ import Testing
     "Balancing": ["Synchronization"],
     // All workers share the store.
     "Cache": ["Synchronization"],
+    // Only for the declarations that `primitivesOnlyParseAddresses` lists.
+    "Primitives": ["Glibc"],
+    "APIModel": ["FoundationEssentials"],
     "Settings": ["Yams", "FoundationEssentials", "Foundation"],
     "API": ["Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "ServiceLifecycle", "FoundationEssentials"],
     "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
@@ -166,6 +169,14 @@ import Testing
     for (module, line) in file.imports {
       #expect(allowed.contains(module), "\(file.path):\(line): \(file.room) may not import \(module)")
     }
+  }
+
+  @Test("Primitives takes only the parser of addresses from the C library") func primitivesOnlyParseAddresses() {
+    let lines = Repository.sources.filter { $0.room == "Primitives" }.flatMap { file in
+      file.imports.map { file.lines[$0.line - 1] }
+    }
+    let names = lines.compactMap { $0.split(separator: " ").last }
+    #expect(Set(names) == ["Glibc.AF_INET", "Glibc.AF_INET6", "Glibc.inet_pton"])
   }
 
   @Test("Package.swift declares exactly the planned arrows between rooms") func packageDeclaresThePlan() throws {

@@ -2,6 +2,7 @@
 
 internal import NIOCore
 internal import NIOHTTP1
+internal import Primitives
 
 struct Request: Sendable {
   let method: HTTPMethod
@@ -21,7 +22,7 @@ struct Request: Sendable {
 
   /// The values of all fields with this name, joined by commas.
   func header(_ name: String) -> String? {
-    let values = headers[name].map { String($0.reversed().drop { $0 == " " || $0 == "\t" }.reversed()) }
+    let values = headers[name].map { String($0.trimmingEnd { $0 == " " || $0 == "\t" }) }
     return values.isEmpty ? nil : values.joined(separator: ", ")
   }
 

@@ -7,6 +7,7 @@ internal import Dispatch
 internal import Glibc
 internal import Kernel
 package import Logging
+internal import Primitives
 internal import Settings
 internal import Synchronization
 
@@ -146,9 +147,7 @@ package struct LineLogHandler: LogHandler {
       case "\n": result += "\\n"
       case "\r": result += "\\r"
       case "\t": result += "\\t"
-      case _ where scalar.value < 32:
-        let hex = String(scalar.value, radix: 16)
-        result += "\\u" + String(repeating: "0", count: 4 - hex.count) + hex
+      case _ where scalar.value < 32: result += "\\u" + Hexadecimal.text(UInt64(scalar.value), digits: 4)
       default: result.unicodeScalars.append(scalar)
       }
     }

@@ -47,8 +47,7 @@ package struct ChannelKeys: Equatable, Sendable {
     keys = clusterKeys.map { clusterKey in
       let secret = KeyDerivation.derive(.channel, from: clusterKey, byteCount: 32)
       let tag = Self.tag("key id", secret)
-      return Key(
-        id: tag.prefix(4).map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined(), secret: secret)
+      return Key(id: Hexadecimal.text(tag.prefix(4)), secret: secret)
     }
   }
 

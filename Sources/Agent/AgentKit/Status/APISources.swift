@@ -62,10 +62,7 @@ package struct APISources: Sendable {
 
   package static func milliseconds(_ span: TimeSpan) -> Double { Double(span.nanoseconds / 1_000) / 1_000 }
 
-  package static func hexadecimal(_ value: UInt64) -> String {
-    let digits = String(value, radix: 16)
-    return String(repeating: "0", count: 16 - digits.count) + digits
-  }
+  package static func hexadecimal(_ value: UInt64) -> String { Hexadecimal.text(value, digits: 16) }
 }
 
 package enum Elapsed {

@@ -1,5 +1,7 @@
 // keepalived's UDP_CHECK and DNS_CHECK become the value of `check.udp`.
 
+import Primitives
+
 struct DatagramCheck {
   private static let types = [
     "A": 1, "NS": 2, "CNAME": 5, "SOA": 6, "MX": 15, "TXT": 16, "AAAA": 28, "RRSIG": 46, "DNSKEY": 48,
@@ -46,7 +48,7 @@ struct DatagramCheck {
       labels.allSatisfy({ $0.count < 64 })
     else { return nil }
     let encoded: [UInt8] = labels.flatMap { [UInt8($0.count)] + $0 }
-    let question = encoded.map { $0.hex(digits: 2) }.joined() + "00\(type.hex(digits: 4))0001"
+    let question = Hexadecimal.text(encoded) + "00\(Hexadecimal.text(UInt64(type), digits: 4))0001"
     checker.note(
       .incomplete,
       "The check sends the same query, but an error such as SERVFAIL now passes too. "

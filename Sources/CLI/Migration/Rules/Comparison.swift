@@ -1,5 +1,7 @@
 // The text of one ACL, taken apart: a sample, a method of matching and values.
 
+import Primitives
+
 /// A fetch such as `req.hdr(host),lower`. The name is without `req.`.
 struct Sample {
   var name: String
@@ -81,7 +83,7 @@ struct Comparison {
     return values.map { value in
       let text = value.escapedForPattern
       let marks = method == "dir" ? "/?" : "/?.:"
-      let word = String(value.drop(while: marks.contains).reversed().drop(while: marks.contains).reversed())
+      let word = String(value.trimmingEnds(while: marks.contains))
       let pattern =
         switch method {
         case "str": start + text + end

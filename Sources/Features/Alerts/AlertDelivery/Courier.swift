@@ -120,9 +120,8 @@ package struct Courier: Sendable {
     guard file.bytes.count <= Self.maximumSecretByteCount else {
       throw Fault(description: "\(path) is longer than \(Self.maximumSecretByteCount) bytes (it must hold one line)")
     }
-    var text = String(decoding: file.bytes, as: UTF8.self).drop { $0.isWhitespace || $0 == "\u{feff}" }
-    while text.last?.isWhitespace == true { text.removeLast() }
-    return String(text)
+    let text = String(decoding: file.bytes, as: UTF8.self).drop { $0.isWhitespace || $0 == "\u{feff}" }
+    return String(text.trimmingEnd(while: \.isWhitespace))
   }
 
   private func send(_ job: Transfer, _ receiver: Receiver, pauses: Bool, hiding secrets: [String] = []) throws {

@@ -19,7 +19,7 @@ extension Letter {
   package func requests(
     to url: WebhookURL, as format: WebhookFormat, key: String, now: Int64, receiverNow: Int64? = nil
   ) throws -> [Request] {
-    func one(_ body: JSONTree, to target: String = url.secret) throws -> [Request] {
+    func one(_ body: JSONValue, to target: String = url.secret) throws -> [Request] {
       [Request(url: target, body: try body.encoded, eventIDs: eventIDs)]
     }
     switch format {
@@ -70,11 +70,11 @@ extension Letter {
   }
 
   /// Teams reads no markdown in a `TextRun`.
-  private var adaptiveCard: JSONTree {
-    let blocks = ([tag] + lines).map { line -> JSONTree in
+  private var adaptiveCard: JSONValue {
+    let blocks = ([tag] + lines).map { line -> JSONValue in
       ["type": "RichTextBlock", "inlines": [["type": "TextRun", "text": .text(line)]]]
     }
-    let card: JSONTree = [
+    let card: JSONValue = [
       "$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2",
       "body": .list(blocks),
     ]
@@ -84,7 +84,7 @@ extension Letter {
   }
 
   /// Alertmanager ends an alert that is not repeated. Afloat sends changes only, so a problem lasts until its recovery comes.
-  private func alert(_ event: AlertEvent, age: Int64, now: Int64) -> JSONTree {
+  private func alert(_ event: AlertEvent, age: Int64, now: Int64) -> JSONValue {
     let lifetime: TimeSpan =
       switch event.status {
       case .firing: .seconds(365 * 24 * 3_600)
@@ -92,11 +92,11 @@ extension Letter {
       // Alertmanager notifies nobody of an alert that has ended already.
       case .resolved: event.wasMissed ? .seconds(600) : .zero
       }
-    var labels: [String: JSONTree] = [
+    var labels: [String: JSONValue] = [
       "alertname": .text("afloat_\(event.kind)"), "cluster": .text(origin), "subject": .text(event.subject),
       "severity": .text(event.severity),
     ]
-    labels["to"] = event.to.map(JSONTree.text)
+    labels["to"] = event.to.map(JSONValue.text)
     return [
       "labels": .object(labels), "annotations": ["summary": .text(event.text)],
       "startsAt": Self.time(max(0, now - age)), "endsAt": Self.time(now + lifetime.nanoseconds),
@@ -105,12 +105,12 @@ extension Letter {
 
   /// PagerDuty takes one event in each request. A move has no end, so it is a change event, which pages nobody.
   private func pages(_ event: AlertEvent, _ url: String, key: String) throws -> [Request] {
-    var payload: [String: JSONTree] = [
+    var payload: [String: JSONValue] = [
       "summary": .text(Self.cut("\(tag) \(event.text)", to: 1_024)), "source": .text(origin),
       "timestamp": Self.time(event.unixNanoseconds),
     ]
     if event.status == .moved {
-      let change: JSONTree = ["routing_key": .text(key), "payload": .object(payload)]
+      let change: JSONValue = ["routing_key": .text(key), "payload": .object(payload)]
       return [
         Request(
           url: url.replacing("/v2/enqueue", with: "/v2/change/enqueue"), body: try change.encoded,
@@ -123,7 +123,7 @@ extension Letter {
     let isOver: Bool = event.status == .test || event.wasMissed
     let actions: [String] = event.status == .firing ? ["trigger"] : isOver ? ["trigger", "resolve"] : ["resolve"]
     return try actions.map { action in
-      let body: JSONTree = [
+      let body: JSONValue = [
         "routing_key": .text(key), "event_action": .text(action), "dedup_key": .text(problem),
         "payload": .object(payload),
       ]
@@ -131,7 +131,7 @@ extension Letter {
     }
   }
 
-  private static func time(_ unixNanoseconds: Int64) -> JSONTree {
+  private static func time(_ unixNanoseconds: Int64) -> JSONValue {
     .text(APITime(unixNanoseconds: unixNanoseconds).description)
   }
 
@@ -143,6 +143,16 @@ extension Letter {
   private static func cut(_ text: String, to byteCount: Int) -> String {
     guard text.utf8.count > byteCount else { return text }
     return String(decoding: text.utf8.prefix(byteCount - 8), as: UTF8.self) + " ..."
+  }
+}
+
+extension JSONValue {
+  fileprivate var encoded: String {
+    get throws {
+      let encoder = JSONEncoder()
+      encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+      return String(decoding: try encoder.encode(self), as: UTF8.self)
+    }
   }
 }
 

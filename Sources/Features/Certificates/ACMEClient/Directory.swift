@@ -114,12 +114,8 @@ struct Directory {
 
   /// Reads RFC 3339, which allows an offset such as `+02:00` in place of `Z`.
   private static func time(_ text: String) -> Seconds? {
-    if let time = APITime(text.uppercased()) { return time.unixNanoseconds / 1_000_000_000 }
-    let zone = text.suffix(6)
-    guard zone.first == "+" || zone.first == "-", let hours = Seconds(zone.dropFirst().prefix(2)),
-      let minutes = Seconds(zone.suffix(2)), let local = APITime(text.dropLast(6).uppercased() + "Z")
-    else { return nil }
-    let offset = (hours * 60 + minutes) * 60
-    return local.unixNanoseconds / 1_000_000_000 + (zone.first == "+" ? -offset : offset)
+    // The way through `APITime` refuses years that it cannot hold.
+    guard let date = try? Date(text.uppercased(), strategy: .iso8601) else { return nil }
+    return APITime(date.formatted(.iso8601)).map { $0.unixNanoseconds / 1_000_000_000 }
   }
 }

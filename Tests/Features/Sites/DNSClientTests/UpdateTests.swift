@@ -37,6 +37,7 @@ import Testing
       ("", "no TSIG key"), ("c2VjcmV0", "no TSIG key"), ("key a { secret", "no TSIG key"),
       ("hmac-md5:a:c2VjcmV0", "algorithm"), ("c2VjcmV0:a:hmac-sha256", "algorithm"),
       ("hmac-sha256:a..b:c2VjcmV0", "not a domain name"), ("hmac-sha256:a:c2VjcmV0x", "base64"),
+      ("hmac-sha256:a:c2VjcmV0=", "base64"), ("hmac-sha256:a:YQ=9", "base64"), ("hmac-sha256:a:c2V-cmV0", "base64"),
       ("hmac-sha256:a:c2VjcmV0\nhmac-sha256:b:c2VjcmV0", "2 keys"),
     ])
   func refusals(_ text: String, _ words: String) throws {

@@ -1,6 +1,7 @@
 // The head of global/pg_control, whose layout is the same in all supported versions.
 
 internal import Kernel
+internal import Primitives
 
 struct ControlFile {
   /// The system identifier, with a sign as SQL shows it.
@@ -40,8 +41,5 @@ extension UInt64 {
 
   var lsn: String { "\((self >> 32).hexadecimal(digits: 1))/\((self & 0xffff_ffff).hexadecimal(digits: 1))" }
 
-  func hexadecimal(digits: Int) -> String {
-    let text = String(self, radix: 16, uppercase: true)
-    return String(repeating: "0", count: Swift.max(0, digits - text.count)) + text
-  }
+  func hexadecimal(digits: Int) -> String { Hexadecimal.text(self, digits: digits, uppercase: true) }
 }

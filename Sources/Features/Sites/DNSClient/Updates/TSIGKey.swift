@@ -1,6 +1,7 @@
 // The key that signs updates, read from the output of `tsig-keygen` or `keymgr -t`, or from one line `ALGORITHM:NAME:SECRET`.
 // No fault quotes the file, since a misplaced word may be the secret.
 
+internal import FoundationEssentials
 internal import Kernel
 
 package struct TSIGKey: Codable, Equatable, Sendable {
@@ -89,10 +90,6 @@ package struct TSIGKey: Codable, Equatable, Sendable {
     return words
   }
 
-  private static func isBase64(_ text: String) -> Bool {
-    let digits = text.utf8.prefix { DNSName.isLetterOrDigit($0) || "+/".utf8.contains($0) }
-    let padding = text.utf8.dropFirst(digits.count)
-    return !digits.isEmpty && text.utf8.count.isMultiple(of: 4) && padding.count <= 2
-      && padding.allSatisfy { $0 == UInt8(ascii: "=") }
-  }
+  /// Foundation also decodes text with misplaced padding, so the bytes must give the same text again.
+  private static func isBase64(_ text: String) -> Bool { Data(base64Encoded: text)?.base64EncodedString() == text }
 }
