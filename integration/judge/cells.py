@@ -60,14 +60,8 @@ def _matching(pattern: str) -> list[str]:
                      f"  set-ups: {' '.join(SETUPS)}\n  rows: {' '.join(ROWS)}\n  targets: holder standby cluster")
 
 
-def baseline_of(name: str) -> str | None:
-    """The cell that this one must be no worse than."""
-    return name.replace("mixed/", "older/") if setup_of(name) == "mixed" else None
-
-
 def select(patterns: Sequence[str]) -> list[str]:
-    names = [name for pattern in patterns for name in _matching(pattern)]
-    return list(dict.fromkeys([*names, *filter(None, map(baseline_of, names))]))
+    return list(dict.fromkeys(name for pattern in patterns for name in _matching(pattern)))
 
 
 def history(seed: int, length: int, cells: Sequence[str], failing: Container[str]) -> str:

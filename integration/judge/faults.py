@@ -17,7 +17,7 @@ from lab.signals import pause
 
 Proof = Callable[[Scene, Node], bool]
 TO, FROM = "oifname {node}", "iifname {node}"
-WITHOUT_HANDSHAKES = Trait.DIRECT | Trait.UDP | Trait.OLDER
+WITHOUT_HANDSHAKES = Trait.DIRECT | Trait.UDP
 ARP, ARP_REQUEST = 0x806, bytes.fromhex("0001080006040001")
 
 
@@ -145,7 +145,7 @@ FAULTS = {
     "route": Fault(route, tolerated_by=Trait.DIRECT),
     "route6": Fault(partial(route, families=[6]), needs=Trait.IPV6, unless=Trait.BGP),
     "gateway": Fault(drop([TO + " iifname {scene.router.name}", FROM + " oifname {scene.router.name}"], lacks_clients), unless=Trait.BGP),
-    "gateway-mac": Fault(wrong_gateway_mac, targets=Targets.SERVING, unless=Trait.DIRECT | Trait.BGP | Trait.OLDER),
+    "gateway-mac": Fault(wrong_gateway_mac, targets=Targets.SERVING, unless=Trait.DIRECT | Trait.BGP),
     "backends": Fault(drop([FROM + ' oifname "b*"', FROM + " ip daddr {servers}"],
                            lambda scene, node: not any(pings(node.host, one.address) for one in scene.lan.backends)), needs=Trait.BALANCER),
     "vip-deleted": Fault(delete_vip, disables=False, targets=Targets.SERVING),

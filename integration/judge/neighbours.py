@@ -33,6 +33,6 @@ def attach_later(scene: Scene, _: Node) -> None:
 
 
 NEIGHBOUR_ROWS: dict[str, Row] = {
-    name: replace(row, prepare=attach_later, unless=row.unless | Trait.OLDER | Trait.PEER)
+    name: replace(row, prepare=attach_later, unless=row.unless | Trait.PEER)
     for name, row in {"ebpf-freeze": FAULTS["freeze-all"], "ebpf-restart": OPERATIONS["restart"]}.items()
 }

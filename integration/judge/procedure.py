@@ -153,8 +153,8 @@ class Procedure:
         # A standby that is cut off takes the VIP beside the holder, so it succeeds nobody.
         if takers == [self.struck.name] and reports.is_holder(self.holder):
             return
-        # An earlier release publishes no list, and the struck standby is not in this one.
-        is_due = self.named or (self.struck is self.holder and Trait.OLDER not in self.scene.traits)
+        # The struck standby is not in the list.
+        is_due = self.named or self.struck is self.holder
         if takers and is_due and (first := next(iter(self.named), "nobody")) not in takers:
             self.seen.wrong_forecasts.append(f"explain named {first}, but {' and '.join(takers)} took over")
 

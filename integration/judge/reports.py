@@ -22,7 +22,7 @@ def is_holder(agent: Agent) -> bool:
 
 
 def successors(agent: Agent, vip: str = "web") -> list[str]:
-    """The members that `afloat explain` names, in order. An earlier release publishes no list."""
+    """The members that `afloat explain` names, in order."""
     return list(((agent.query("explain", "vip", vip) or {}).get("placement") or {}).get("successors", []))
 
 

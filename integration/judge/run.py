@@ -74,8 +74,8 @@ def main(words: Sequence[str]) -> int:
     if options.list:
         print(*names, sep="\n")
         return 0
-    if any(Trait.OLDER in cells.traits_of(name) for name in names):
-        older_builds.previous_programs()
+    if any(Trait.MIXED in cells.traits_of(name) for name in names):
+        older_builds.older_programs()
     if any(Trait.GUEST in cells.traits_of(name) for name in names):
         guest.prepare()
         # Unlike a lab on the host, a guest keeps a core busy.

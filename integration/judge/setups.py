@@ -265,24 +265,17 @@ class Cloud(Scene):
 class Mixed(Scene):
     """The VIP passes from the new release to the previous one, and at a second move back to the new one."""
 
-    traits = Trait.BALANCER | Trait.OLDER
-    older: tuple[str, ...] = ("n2",)
+    traits = Trait.BALANCER | Trait.MIXED
 
     def make_cluster(self) -> Any:
         cluster = super().make_cluster()
-        for name in self.older:
-            cluster[name].programs = older_builds.previous_programs()
+        cluster["n2"].programs = older_builds.older_programs()
         return cluster
-
-
-class Older(Mixed):
-    traits = Mixed.traits | Trait.REFERENCE
-    older = ("n1", "n2", "n3")
 
 
 SETUPS: dict[str, type[Scene]] = {
     "two": Two, "three": Three, "unicast": Unicast, "quorum": Quorum, "twonet": TwoNetworks, "dual": DualStack, "plain": Plain,
     "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "members": DirectMembers, "outside": DirectNameServers,
     "fast": Fast, "service": Service, "cloud": Cloud, "joined": Joined, "ebpf": Neighbours, "group": Group, "mixed": Mixed,
-    "older": Older, "peer": Peer, "bond": links.Bond, "vlan": links.VLAN,
+    "peer": Peer, "bond": links.Bond, "vlan": links.VLAN,
 }

@@ -1,4 +1,4 @@
-"""At least one cell of each column that needs neither an older release nor the guest."""
+"""At least one cell of each column that needs neither the previous release nor the guest."""
 
 import pytest
 
@@ -22,7 +22,7 @@ FURTHER = ["plain/fw-vip/holder", "service/route/holder", "bgp/fw-lan-only/holde
 
 
 def test_the_choice_has_every_column():
-    assert list(map(cells.setup_of, CHOICE)) == [name for name, scene in SETUPS.items() if not (Trait.OLDER | Trait.GUEST) & scene.traits]
+    assert list(map(cells.setup_of, CHOICE)) == [name for name, scene in SETUPS.items() if not (Trait.MIXED | Trait.GUEST) & scene.traits]
 
 
 @pytest.fixture(scope="module")

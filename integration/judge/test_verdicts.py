@@ -7,7 +7,7 @@ from judge.hearing import Hearing
 from judge.verdicts import Run
 from runner.areas import UsageError
 
-CELL, MIXED, OLDER = "two/mtu/holder", "mixed/mtu/holder", "older/mtu/holder"
+CELL = "two/mtu/holder"
 BROKEN_OFF = Run("", is_complete=False)
 
 
@@ -27,12 +27,6 @@ def test_a_new_failure_counts_the_second_time_unless_it_breaks_an_invariant(runs
 def test_only_listed_failures_pass_and_repaired_cells_are_named(mark, listed, fails, holds_now):
     assert verdicts.regressions({CELL: mark}, {CELL: listed}) == [CELL] * fails
     assert verdicts.improvements({CELL: mark}, {CELL: listed}).get(CELL, "") == holds_now
-
-
-@pytest.mark.parametrize("mixed,older,failed", [("S", "ST", []), ("ST", "S", [MIXED]), ("HO", "HO", [MIXED]), (".", "?", [OLDER])])
-def test_mixed_versions_are_no_worse_than_the_older_one_and_end_with_one_holder(mixed, older, failed):
-    assert cells.select([MIXED]) == [MIXED, OLDER]
-    assert verdicts.regressions({MIXED: mixed, OLDER: older}, {}) == failed
 
 
 @pytest.mark.parametrize("line", ["two/mut/holder S", "three/mtu/holder X", "three/mtu/holder", f"{CELL} T"])

@@ -24,8 +24,8 @@ class Trait(Flag):
     GUEST = auto()
     # The clients are watched for a relapse.
     LONG_WATCH = auto()
-    # Some nodes run the previous release.
-    OLDER = auto()
+    # A node runs the previous release.
+    MIXED = auto()
     # The nodes run keepalived and HAProxy.
     PEER = auto()
     # The set-up serves as a comparison, and does not count for the score.

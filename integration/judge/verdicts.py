@@ -1,6 +1,5 @@
 """Turns the runs of a cell into its mark, and compares marks with the list of failing cells."""
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -52,16 +51,8 @@ def failures(cell_mark: str) -> set[str]:
 
 
 def regressions(marks: Mapping[str, str], listed: Mapping[str, str]) -> list[str]:
-    """The names that fail a run. A cell with a baseline may share that one's failures, but must end with one holder."""
-    baselines = set(map(cells.baseline_of, marks))
-    unforgivable = {UNDECIDED, "O", *(letter for letter, oracle in ORACLES.items() if oracle.is_invariant)}
-
-    def allowed(name: str) -> set[str]:
-        if baseline := cells.baseline_of(name):
-            return (failures(marks.get(baseline, "")) | set(re.sub("[A-Z]", "", listed.get(name, "")).upper())) - unforgivable
-        return set(ORACLES if name in baselines else listed.get(name, "").upper())
-
-    return [name for name, found in marks.items() if failures(found) - allowed(name)]
+    """The names that fail a run."""
+    return [name for name, found in marks.items() if failures(found) - set(listed.get(name, "").upper())]
 
 
 def improvements(marks: Mapping[str, str], listed: Mapping[str, str]) -> dict[str, str]:

@@ -1,10 +1,10 @@
 #!/usr/bin/python3
 """A PostgreSQL service goes from an older Afloat to the current one and back, node by node, while a client writes.
 
-    rolling_upgrade.py [COMMIT] [--programs DIRECTORY]
+    rolling_upgrade.py [COMMIT]
 
-The older package is built from the commit, which takes some ten minutes once. `--programs`, or $OLDER_BIN, names a directory with
-that commit's release programs instead. While versions are mixed, a move and a power cut each pass the lead from the older version
+The older package is built from the commit, which takes some ten minutes once. $AFLOAT_OLDER_BIN may name a directory with that
+commit's release programs instead. While versions are mixed, a move and a power cut each pass the lead from the older version
 to the current one, and the other way. No acknowledged write may be lost, and no replica may get a new copy.
 """
 
@@ -21,7 +21,7 @@ from pathlib import Path
 
 from lab import Lan, Machine, sweep, wait_until
 from lab.package import build_package, dependencies
-from support.older_builds import OLDER_COMMIT, built, older_package
+from support.older_builds import PREVIOUS_RELEASE, older_package
 from support.postgresql.database_judge import RANGE, judge, longest_gap
 from support.postgresql.database_trial import ClientHost
 from support.postgresql.database_untouched import UntouchedTable
@@ -67,9 +67,6 @@ class Rollout:
         assert self._leader is target, f"{self._leader.name} leads after a move to {target.name}"
 
     def _cut_power(self) -> None:
-        # The older release cannot rewind a leader that dies before its first checkpoint.
-        if self._versions[self._leader] == "older":
-            self._system.sql(self._leader, "checkpoint")
         with self._step("power cut"):
             self._leader.cut_power()
             self._system.wait_for_successor(self._leader)
@@ -95,13 +92,11 @@ class Rollout:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("commit", nargs="?", default=OLDER_COMMIT)
-    parser.add_argument("--programs", default=os.environ.get("OLDER_BIN"))
+    parser.add_argument("commit", nargs="?", default=PREVIOUS_RELEASE)
     arguments = parser.parse_args()
-    programs = Path(arguments.programs or built(arguments.commit)).resolve()
     sweep()
     with tempfile.TemporaryDirectory(prefix="afloat-older-") as directory, Lan(nodes=3, clients=1) as lan:
-        packages = {"older": older_package(arguments.commit, programs, Path(directory)), "current": build_package()}
+        packages = {"older": older_package(arguments.commit, Path(directory)), "current": build_package()}
         os.environ["AFLOAT_PACKAGE"] = str(packages["older"])
         system = Upgradable(lan, packages=dependencies(packages["current"]))
         try:

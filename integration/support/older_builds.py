@@ -1,39 +1,48 @@
-"""The programs and the package of an older commit, for rolling upgrades."""
+"""The programs and the package of an earlier commit, for rolling upgrades and samples."""
 
 import os
 import subprocess
 from pathlib import Path
 
+from lab import Machine
 from support import ROOT
 
-OLDER_COMMIT = "4031d2b"
-PREVIOUS_RELEASE = "073402de"
+# Release 0.3.0, the oldest that may run beside this one.
+PREVIOUS_RELEASE = "b983acc1"
 
 
-def built(commit: str) -> str:
-    """The folder with the programs of a commit; built there once, which takes some ten minutes."""
+def _extract(commit: str, directory: Path) -> None:
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+
+
+def older_programs(commit: str = PREVIOUS_RELEASE) -> str:
+    """The directory with the commit's programs. Unless $AFLOAT_OLDER_BIN names it, they are built once, which takes some ten minutes."""
+    if given := os.environ.get("AFLOAT_OLDER_BIN"):
+        return os.path.realpath(given)
     folder = ROOT / ".build" / "older" / commit
     programs = folder / ".build" / "release"
     if not (programs / "afloat-balancer").exists():
         print(f"building {commit} in {folder}", flush=True)
         folder.mkdir(parents=True, exist_ok=True)
-        archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+        _extract(commit, folder)
         subprocess.run(["swift", "build", "-c", "release", "--static-swift-stdlib"], cwd=folder, check=True)
     return str(programs)
 
 
-def previous_programs() -> str:
-    return os.environ.get("AFLOAT_OLDER_BIN") or built(PREVIOUS_RELEASE)
-
-
-def older_package(commit: str, programs: Path, directory: Path) -> Path:
-    """Packs the programs with the commit's own unit and scripts. Its version sorts before the current one."""
-    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
-    version = subprocess.run([programs / "afloat", "version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[-1]
-    environment = {**os.environ, "AFLOAT_BIN": str(programs), "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
+def older_package(commit: str, directory: Path) -> Path:
+    """Packs the commit's programs with its own unit, scripts and version."""
+    _extract(commit, directory)
+    # The package lists the licences of the Swift packages.
+    (directory / ".build").mkdir()
+    (directory / ".build/checkouts").symlink_to(ROOT / ".build/checkouts")
+    environment = {**os.environ, "AFLOAT_BIN": older_programs(commit), "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
     environment.pop("AFLOAT_PACKAGE_OUTPUT", None)
-    subprocess.run([directory / "packaging/build", f"{version}~~older"], env=environment, check=True)
+    subprocess.run([directory / "packaging/build"], env=environment, check=True)
     (package,) = directory.glob(".build/package/afloat_*.deb")
     return package
+
+
+def relabel(machine: Machine, version: str) -> None:
+    """Makes dpkg take the installed package for this version."""
+    machine.run("sed", "-i", f"/^Package: afloat$/,/^$/s/^Version: .*/Version: {version}/", "/var/lib/dpkg/status")

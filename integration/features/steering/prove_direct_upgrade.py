@@ -5,12 +5,12 @@ import pytest
 
 from features.steering.scenes import assert_kept, wait_for_spread
 from lab.steered import DIRECT, SESSIONLESS, Steered
-from support.older_builds import previous_programs
+from support.older_builds import older_programs
 
 
 @pytest.mark.parametrize("servers", [["b1", "b2"], ["n1", "n2", "n3"]], ids=["outside", "members"])
 def test_an_upgrade_loses_no_query(servers: list[str]) -> None:
-    older = previous_programs()
+    older = older_programs()
     lab = Steered(members=3, servers=2, serve="holder", direct=servers, heartbeat="200ms")
     current = lab.agents[0].programs
     for agent in lab.agents:

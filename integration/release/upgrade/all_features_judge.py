@@ -10,7 +10,7 @@ from itertools import groupby
 from typing import Any
 
 from lab import Machine, Traffic, wait_until
-from release.upgrade.all_features import NAME, PLAIN_PORT, WEB_VIP, AllFeatures, ask
+from release.upgrade.all_features import NAME, PLAIN_PORT, SITE_NAME, WEB_VIP, AllFeatures, ask
 from support.postgresql.database_judge import RANGE, judge, longest_gap
 from support.postgresql.database_trial import ClientHost
 from support.postgresql.database_untouched import UntouchedTable
@@ -19,6 +19,8 @@ REQUESTS_PER_SECOND, HANDSHAKES_PER_SECOND = 300, 20
 # A request fails after this many seconds. The margin is for stalls of the lab's machine.
 REQUEST_TIMEOUT = 10
 SETTLING_SECONDS = 60
+# Commits may wait this much longer than in the slowest planned move of the older release, because such moves vary as much.
+MARGIN_SECONDS = 0.5
 
 
 class SecureClient:
@@ -83,6 +85,10 @@ class Judge:
         # The steps declare these: drains of members, and the statuses that the alert of the failing server must have had.
         self.member_drains: dict[str, Any] = {}
         self.due_alerts: list[str] = []
+        # The steps also declare the name's sites so far, and the end of the planned moves that set the limit for commits.
+        self.sites = ["berlin"]
+        self.planned_wait: float | None = None
+        self.longest_wait = 0.0
         self.leader = cluster.wait_until_ok()
         self.holder: Machine = wait_until(cluster.web_holder, 30, "a holder of the VIP web")
         self._stored = stored_state(self.leader)
@@ -123,18 +129,35 @@ class Judge:
             if machine.name != history[-1]:
                 history.append(machine.name)
         seen, began, self._lap_began = self._traffic.lap(), self._lap_began, time.time()
+        wait = self._commit_wait(began, self._lap_began)
+        self.longest_wait = max(self.longest_wait, wait)
+        if self.planned_wait is not None and wait > self.planned_wait + MARGIN_SECONDS:
+            errors.append(f"commits waited {wait:.2f} s, and only {self.planned_wait:.2f} s in a planned move")
         self.errors += [f"{step}: {error}" for error in (*errors, *self._request_errors(seen))]
-        gap = longest_gap(self._writer.writes, began, self._lap_began)
-        return f"{seen['requests']:6,} requests, {seen['failed']} failed; longest time without a write {gap:5.2f} s"
+        return f"{seen['requests']:6,} requests, {seen['failed']} failed; commits waited {wait:5.2f} s"
+
+    def _commit_wait(self, since: float, until: float) -> float:
+        """The longest time without an acknowledgement, or of one acknowledged commit."""
+        self._writer.listen()
+        writes = self._writer.writes
+        own = [one.ended - one.began for one in writes if one.result == "acknowledged" and since < one.ended <= until]
+        return max([longest_gap(writes, since, until), *own])
 
     def _is_failing(self) -> bool:
         return self.due_alerts[-1:] == ["firing"]
 
     def _settle(self) -> list[str]:
         deadline = time.monotonic() + SETTLING_SECONDS
-        while (errors := [error for one in self._cluster.machines for error in self._view_errors(one)]) and time.monotonic() < deadline:
+        while (errors := list(self._unsettled())) and time.monotonic() < deadline:
             time.sleep(0.5)
         return errors
+
+    def _unsettled(self) -> Iterator[str]:
+        cluster = self._cluster
+        for member in cluster.machines:
+            yield from self._view_errors(member)
+        if (answers := cluster.answers()) != {site: [cluster.sites[self.sites[-1]]] for site in cluster.sites}:
+            yield f"the name belongs to {self.sites[-1]}, but the sites answer {answers}"
 
     def _view_errors(self, member: Machine) -> Iterator[str]:
         cluster, is_failing = self._cluster, self._is_failing()
@@ -187,7 +210,7 @@ class Judge:
         others = [one for one in self.alerts() if one not in failure]
         # Moves are alerted also when planned. Quick ones may share an event, so not each of them has its own.
         for kind, subject, history in (("leader_changed", "db", self._leaders), ("vip_moved", "db", self._leaders),
-                                       ("vip_moved", "web", self._holders)):
+                                       ("vip_moved", "web", self._holders), ("site_changed", SITE_NAME, self.sites)):
             moves = [one for one in others if (one["kind"], one["subject"]) == (kind, subject)]
             others = [one for one in others if one not in moves]
             if not is_subsequence([one["to"] for one in moves], history[1:]):
@@ -214,5 +237,7 @@ class Judge:
         return [
             f"requests     {self._requests:,} over http, {self._secure.requests:,} over https",
             f"database     {verdict.acknowledged:,} acknowledged writes, {len(verdict.lost)} lost; leaders {' '.join(terms)}",
+            f"commits      waited at most {self.longest_wait:.2f} s; in a planned move of the older release {self.planned_wait:.2f} s",
+            f"DNS name     at {' '.join(self.sites)}",
             f"certificate  {len(self._secure.certificates)} seen, {len(orders)} ordered",
             *(f"alert        from {one['sender']}: {one['status']}: {one['text']}" for one in self.alerts())]

@@ -1,13 +1,15 @@
 #!/usr/bin/python3
-"""A cluster with a database, a zone, a certificate by ACME and alerts goes from an older Afloat to the current one and back.
+"""A cluster with a database, a zone, two sites, ACME and alerts goes from the previous release to the current one and back.
 
-    make run ARGS="release/upgrade/prove_all_features.py [COMMIT] [--older BUILD] [--current BUILD]"
+    make run ARGS="release/upgrade/prove_all_features.py [COMMIT] [--older DEB] [--current DEB]"
 
-A build is a .deb, or a directory with release programs. Without `--older` or $OLDER_BIN the commit is built, which takes some ten
-minutes once. Clients send requests and write all the time. The exit status is 0 only if:
+Without `--older`, the commit is built, which takes some ten minutes once; $AFLOAT_OLDER_BIN may name its programs instead.
+Clients send requests and write all the time. The exit status is 0 only if:
 
 - no request fails;
 - the leader changes only as planned, no acknowledged write is lost, and no replica gets a new copy;
+- commits wait no longer than in a planned move before the upgrade;
+- a move, a drain, `reload --all` and `dns move` work while versions are mixed, and the DNS name moves only then;
 - the zone's servers stay registered and in their pool;
 - every member serves the first certificate, and no other is ordered;
 - drains, a weight and the switches of routes survive;
@@ -18,6 +20,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 import tempfile
 import time
@@ -27,9 +30,10 @@ from pathlib import Path
 
 from lab import Lan, Machine, sweep, wait_until
 from lab.package import build_package
-from release.upgrade.all_features import AllFeatures
+from release.upgrade.all_features import AllFeatures, ask
 from release.upgrade.all_features_judge import Judge, stored_state
-from support.older_builds import OLDER_COMMIT, built, older_package
+from support.older_builds import PREVIOUS_RELEASE, older_package
+from support.postgresql.database_upgradable import CONFIGURATION
 
 # A problem that only a minority sees is alerted after 10 s.
 LATEST_ALERT_SECONDS = 12
@@ -44,6 +48,12 @@ class Rollout:
         self._versions = dict.fromkeys(cluster.machines, "older")
         self.judge = Judge(cluster)
 
+    def measure_planned_moves(self) -> None:
+        """The lead goes round once, while every member has the older version."""
+        for member in (*self._cluster.others(self.judge.leader), self.judge.leader):
+            self._move("db", member)
+        self.judge.planned_wait = self.judge.longest_wait
+
     def change_members(self, version: str) -> None:
         """Each member changes in another role: as a replica with the VIP, drained with an open alert, and as the leader."""
         cluster = self._cluster
@@ -52,6 +62,9 @@ class Rollout:
         self._install(first, version)
         self._move("db", first)
         self._move("web", first)
+        for member in (first, cluster.others(first)[0]):
+            self._reload_all(member)
+            self._move_name(member)
         sender = self._fail_server()
         # The sender's restart must not repeat the alert.
         second = sender if sender is not first else cluster.others(first)[0]
@@ -66,6 +79,10 @@ class Rollout:
             for server in self._cluster.servers:
                 self._cluster.replace_package(server, self._packages[version])
 
+    def change_remote_site(self, version: str) -> None:
+        with self._step(f"helsinki gets the {version} package"):
+            self._cluster.replace_package(self._cluster.remote, self._packages[version])
+
     def wait_for_late_alerts(self) -> None:
         with self._step("rest"):
             time.sleep(LATEST_ALERT_SECONDS)
@@ -77,8 +94,7 @@ class Rollout:
 
     def _install_drained(self, member: Machine, version: str) -> None:
         with self._step(f"drain {member.name}"):
-            # At the older commit, the drain of a previous holder waits for busy keep-alive connections without closing them.
-            member.run("afloat", "drain", member.name, "--reason", "upgrade", "--detach")
+            member.run("afloat", "drain", member.name, "--reason", "upgrade", timeout=120)
             self.judge.member_drains = {member.name: stored_state(member)["drains"][member.name]}
         self._install(member, version)
         with self._step(f"undrain {member.name}"):
@@ -91,6 +107,20 @@ class Rollout:
             with self._step(f"move {name} to {target.name}", leader=target if name == "db" else None,
                             holder=target if name == "web" else None):
                 source.run("afloat", "move", name, target.name)
+
+    def _reload_all(self, member: Machine) -> None:
+        with self._step(f"reload --all on {member.name} ({self._versions[member]})"):
+            for file in (one.path(CONFIGURATION) for one in self._cluster.machines):
+                file.write_text(re.sub(r"(?<=stop_timeout: )\d+", lambda found: str(int(found[0]) + 1), file.read_text()))
+            assert all(ask(one, "reload", "--check")["changes"] for one in self._cluster.machines)
+            member.run("afloat", "reload", "--all")
+            assert not any(ask(one, "reload", "--check")["changes"] for one in self._cluster.machines)
+
+    def _move_name(self, member: Machine) -> None:
+        (site,) = set(self._cluster.sites) - {self.judge.sites[-1]}
+        with self._step(f"dns move on {member.name} ({self._versions[member]})"):
+            member.run("afloat", "dns", "move", "shop", site)
+            self.judge.sites.append(site)
 
     def _fail_server(self) -> Machine:
         """Returns the sender of the alert."""
@@ -123,24 +153,18 @@ class Rollout:
         print(f"{name:36} db {roles[0]:12} web {roles[1]:12} {figures}", *self.judge.errors[known:], sep="\n    ", flush=True)
 
 
-def packages_of(options: argparse.Namespace, directory: Path) -> dict[str, Path]:
-    older = Path(options.older or built(options.commit)).resolve()
-    current: Path | None = options.current and options.current.resolve()
-    if current and current.is_dir():
-        os.environ["AFLOAT_BIN"] = str(current)
-    return {"older": older_package(options.commit, older, directory) if older.is_dir() else older,
-            "current": current if current and not current.is_dir() else build_package()}
-
-
 def prove(cluster: AllFeatures, packages: dict[str, Path]) -> list[str]:
     """Returns the broken promises. The members are never older than their servers, as docs/guides/upgrade.md asks."""
     cluster.start()
     cluster.store_overrides()
     rollout = Rollout(cluster, packages)
+    rollout.measure_planned_moves()
     rollout.change_members("current")
+    rollout.change_remote_site("current")
     rollout.change_servers("current")
     rollout.change_servers("older")
     rollout.change_members("older")
+    rollout.change_remote_site("older")
     rollout.wait_for_late_alerts()
     print(*rollout.judge.conclude(), sep="\n")
     return rollout.judge.errors
@@ -149,20 +173,20 @@ def prove(cluster: AllFeatures, packages: dict[str, Path]) -> list[str]:
 def existing(text: str) -> Path:
     if not Path(text).exists():
         raise argparse.ArgumentTypeError(f"{text} does not exist")
-    return Path(text)
+    return Path(text).resolve()
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("commit", nargs="?", default=OLDER_COMMIT, help="the older commit; it also packs the programs of --older")
-    parser.add_argument("--older", type=existing, metavar="BUILD", default=os.environ.get("OLDER_BIN"))
-    parser.add_argument("--current", type=existing, metavar="BUILD", help="by default $AFLOAT_BIN, or the release build")
+    parser.add_argument("commit", nargs="?", default=PREVIOUS_RELEASE, help="the older commit")
+    parser.add_argument("--older", type=existing, metavar="DEB", help="the package of that commit")
+    parser.add_argument("--current", type=existing, metavar="DEB", help="by default a package of $AFLOAT_BIN, or of the release build")
     options = parser.parse_args()
     sweep()
     with tempfile.TemporaryDirectory(prefix="afloat-older-") as directory:
-        packages = packages_of(options, Path(directory))
+        packages = {"older": options.older or older_package(options.commit, Path(directory)), "current": options.current or build_package()}
         os.environ["AFLOAT_PACKAGE"] = str(packages["older"])
-        with Lan(nodes=3, backends=3) as lan, closing(AllFeatures(lan, packages["current"])) as cluster:
+        with Lan(nodes=3, backends=4) as lan, closing(AllFeatures(lan, packages["current"])) as cluster:
             try:
                 errors = prove(cluster, packages)
                 assert not errors, "\n".join(["broken promises:", *errors])

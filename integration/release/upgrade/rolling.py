@@ -1,17 +1,16 @@
 #!/usr/bin/python3
-"""A rolling upgrade and the way back, under load: `make test-upgrade OLD=COMMIT`.
+"""A rolling upgrade and the way back, under load: `make test-upgrade [OLD=COMMIT]`. $AFLOAT_OLDER_BIN may name the older programs.
 
 Three nodes run the programs of the older commit with one configuration and one state folder each. One after another gets the
 programs of today, and then the older ones again, while a client sends 2,000 requests/s through the VIP. No request may fail, a
 weight that was set before must still hold at the end, and the two versions must agree about the holder whatever runs where.
 """
 
-import os
 import sys
 import time
 
 from lab import Agent, Backend, Cluster, Lan, Traffic, executables, wait_until
-from support.older_builds import built
+from support.older_builds import PREVIOUS_RELEASE, older_programs
 
 RATE = 2000
 
@@ -29,7 +28,7 @@ def change(cluster: Cluster, agent: Agent, programs: str) -> str:
 
 def main(commit: str) -> int:
     """Returns the exit status."""
-    older, today = os.environ.get("OLDER_BIN") or built(commit), executables()
+    older, today = older_programs(commit), executables()
     with Lan(nodes=3, backends=2) as lan:
         cluster = Cluster(lan, [Backend(host).start() for host in lan.backends])
         for agent in cluster.agents:
@@ -56,4 +55,4 @@ def main(commit: str) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+    sys.exit(main(sys.argv[1] if sys.argv[1:] else PREVIOUS_RELEASE))
