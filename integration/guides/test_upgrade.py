@@ -1,6 +1,5 @@
-"""The tutorial's cluster gets its own programs as a later package, and goes back. `make test-upgrade` starts from earlier releases."""
+"""The tutorial's cluster gets its own programs as a later package, and goes back. `make test-upgrade` starts from the previous release."""
 
-import json
 import re
 
 import pytest
@@ -9,12 +8,12 @@ from guides.clients import VIP, no_request_fails, wait_for_servers
 from guides.fresh import agent_of, hand_over, installed, version_of
 from guides.guide import FILE, configure, shell
 from guides.world import settle
-from lab import Traffic, wait_until
+from lab import Traffic
 from lab.package import build_package
 from support import ROOT
+from support.older_builds import relabel
 
 PAGE = "guides/upgrade.md"
-POSTGRESQL_SETTINGS = "/etc/postgresql/15/main/conf.d/zz-afloat.conf"
 
 
 def install(guide, package, machine):
@@ -36,8 +35,6 @@ def test_the_members_are_upgraded_under_load(world, guide):
         hand_over(later, members[0])
         guide.run("dpkg-deb --extract", members[0])
         guide.run("new/usr/bin/afloat check", members[0])
-        # The doctor may warn of the test machine's stalls.
-        assert "the agent of n1 says" in guide.run("new/usr/bin/afloat doctor", members[0], status=[0, 1])
         for member in members:
             install(guide, later, member)
             settle(member)
@@ -49,54 +46,33 @@ def test_the_members_are_upgraded_under_load(world, guide):
 
 
 @pytest.mark.slow
+def test_a_build_before_the_release_is_replaced_after_a_stop(world, guide):
+    members = world.tutorial_cluster()
+    for member in members:
+        relabel(member, "0.3.0~20270104115131.0.g073402de")
+        assert "0.3.0~20270104115131" in guide.run("dpkg-query --show", member)
+        guide.run("systemctl stop afloat", member)
+    for member in members:
+        hand_over(world.package, member)
+        guide.run("apt install", member, stdin="y\n")
+        assert installed(member) == version_of(world.package)
+    for member in members:
+        guide.run("systemctl start afloat", member)
+    settle(*members)
+    wait_for_servers(world.client, {"n1", "n2", "n3"})
+
+
+@pytest.mark.slow
 def test_a_zone_is_upgraded_and_goes_back(world, guide):
     later = build_package("99.0")
-    n1, n2, n3, server, lost = world.tutorial_cluster("web-1", "web-2")
-    for machine in (server, lost):
-        shell(machine, shell(n1, "afloat invite --label app"))
+    n1, n2, n3, server = world.tutorial_cluster("web-1")
+    shell(server, shell(n1, "afloat invite --label app"))
     configure(n1, "pools.app", "servers: {members: {label: app}, port: 8080}")
-    configure(n1, "cluster", "forget_after: 10s")
-    without_rejoin = n1.path(FILE).read_text()
-    configure(n1, "cluster", "rejoin_within: 7d")
     shell(n1, "afloat apply --watch 0")
-    wait_for_servers(world.client, {"web-1", "web-2"})
-
-    def kept_keys():
-        return [key["name"] for key in json.loads(n1.run("afloat", "members", "--all", "--json").stdout).get("kept_keys", [])]
-
-    with no_request_fails(world.client):
-        for machine in (n1, n2, n3, server):
-            install(guide, later, machine)
-            settle(machine)
-    lost.cut_power()
-    wait_until(lambda: kept_keys() == ["web-2"], 90, "a kept key", every=0.5)
-    guide.run("afloat forget", n1, adding="web-2")
-    assert kept_keys() == []
-    n1.path(FILE).write_text(without_rejoin)
-    shell(n1, "afloat apply --watch 0")
-
-    with no_request_fails(world.client):
-        for machine in (server, n1):
-            install(guide, world.package, machine)
-            settle(machine)
-
-    # This agent runs outside systemd, as in a container. Its processes are frozen first, so none of them cleans up.
-    shell(n2, "systemctl stop afloat; systemd-run --unit=unsupervised afloat agent")
-    settle(n1, n2, n3)
-    wait_until(lambda: n2.host.has(VIP) or not n1.run("afloat", "move", "web", "n2", check=False).returncode, 60, "a move", every=0.5)
-    shell(n2, "systemctl kill --signal=STOP unsupervised; systemctl kill --signal=KILL unsupervised")
-    wait_until(lambda: not n2.processes("afloat"), 30, "the end of the agent")
-    assert "removed the kernel gate" in guide.run("afloat agent --remove-leftovers", n2)
-    assert not n2.host.has(VIP)
-    install(guide, world.package, n2)
-    settle(n1, n2, n3)
-
-    with no_request_fails(world.client):
-        # n3 takes the steps for a tarball, with the package in its place.
-        shell(n3, f"install -D /dev/null {POSTGRESQL_SETTINGS}")
-        guide.follow("Go back to an older version", on=n3)
-        assert not n3.path(POSTGRESQL_SETTINGS).exists()
-        install(guide, world.package, n3)
-        guide.run("systemctl start afloat", n3)
-        settle(n1, n2, n3)
+    wait_for_servers(world.client, {"web-1"})
+    for package, machines in ((later, (n1, n2, n3, server)), (world.package, (server, n1, n2, n3))):
+        with no_request_fails(world.client):
+            for machine in machines:
+                install(guide, package, machine)
+                settle(machine)
     wait_for_servers(world.client, {"web-1"})

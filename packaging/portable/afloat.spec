@@ -25,6 +25,10 @@ HAProxy and the glue between them.
 %install
 cp -a %{afloat_files}/. %{buildroot}
 
+%pre
+%include %{afloat_floor}
+if [ "$1" -gt 1 ]; then may_replace "$(rpm --query --queryformat '%%{VERSION}' afloat)" || exit 1; fi
+
 %post
 systemd-sysusers afloat.conf
 systemd-tmpfiles --create afloat.conf || :

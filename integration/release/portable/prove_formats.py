@@ -71,6 +71,21 @@ def test_each_format_is_installed_upgraded_and_removed(stage: Any, built: Callab
         machine.power_off()
 
 
+def test_no_format_replaces_a_running_agent_from_before_the_floor(stage: Any, built: Callable[..., Path]) -> None:
+    for install, verify, _ in COMMANDS.values():
+        machine = boot(stage.lan(nodes=1).nodes[0], built("portable", "0.3.0~20270104115131.0.g073402de"))
+        shutil.copytree(built("portable"), machine.path("/srv/next"))
+        shell(machine, f"{install}; afloat init --vip {VIP} --app 8080")
+        await_service(machine)
+        before = shell(machine, "pgrep -u afloat -f afloat-elector")
+        with pytest.raises(RuntimeError, match="upgrade every member"):
+            shell(machine, install, "next")
+        assert shell(machine, verify) == "" and shell(machine, "pgrep -u afloat -f afloat-elector") == before
+        wait_until(lambda one=machine: one.run("systemctl", "stop", "afloat", check=False).returncode == 0, 30, "the stop")
+        shell(machine, install, "next")
+        machine.power_off()
+
+
 def test_the_rpm_neither_requires_nor_provides_its_private_libraries(built: Callable[..., Path]) -> None:
     (package,) = built("portable").glob("*.rpm")
     names = subprocess.check_output(["rpm", "--query", "--requires", "--provides", "--package", package], text=True)
