@@ -104,7 +104,8 @@ class Server(Agent):
         self.application = Application(host)
 
     def start(self, *prefix: str) -> Self:
-        command = [*prefix, f"{self.programs}/afloat", "agent", "--state-dir", str(self.state), "--run-dir", f"{self.directory}/run"]
+        command = [*prefix, *self.launcher, f"{self.programs}/afloat", "agent"]
+        command += ["--state-dir", str(self.state), "--run-dir", f"{self.directory}/run"]
         if os.path.exists(self.configuration):
             command += ["--config", self.configuration, "--node", self.name]
         self.process = self.host.start(*command, log="agent.log")

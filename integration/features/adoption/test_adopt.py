@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from features.adoption.keepalived_site import MAIL, WEB, WEB6, copies, instance, served, start_keepalived
+from support.keepalived_site import MAIL, WEB, WEB6, copies, instance, served, start_keepalived
 from lab import wait_until
 from lab.agent import keygen
 from lab.measure import Traffic

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.adoption.keepalived_site import WEB, copies, instance, served
+from support.keepalived_site import WEB, copies, instance, served
 from lab import Cluster, Machine, executables, wait_until
 from support import ROOT
 

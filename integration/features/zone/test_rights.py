@@ -17,8 +17,8 @@ from support import ROOT
 ZONE = {"cluster": {"max_draining": 3}, "vip_options": {"prefer": "[n2, n3, n1]"}}
 MEMBERS_PORT = 7076
 GROUP = "239.255.70.76"
-# A sound document that drains n2.
-INTENTS = (ROOT / "integration/release/upgrade/samples/0.1.0/cluster/intents").read_text()
+# A sound document that drains n3.
+INTENTS = (ROOT / "integration/release/upgrade/samples/b983acc1/n1/state/intents").read_text()
 
 
 class Rogue:
