@@ -177,7 +177,7 @@ class Recorder:
 
     def wait_for_files(self) -> None:
         lab = self._lab
-        due = [("alerts", lab.agents, "alerts.json", "former/dead"), ("clock", lab.agents, "clock.json", "unixNanoseconds"),
+        due = [("alerts", lab.agents, "alerts.json", "dead"), ("clock", lab.agents, "clock.json", "unixNanoseconds"),
                ("acme", [lab.lone], "acme/attempts.json", "rejectedIdentifier"),
                ("acme", [lab.lone], "acme/attempts.json", "issued"), ("sites", [lab.home], "site-address.json", lab.home.host.address),
                ("hook state", [lab.n2], "hooks.json", "web")]
