@@ -19,6 +19,8 @@ CHOICE = [
 ]
 # No other test of `make test-all` shows these moves.
 FURTHER = ["plain/fw-vip/holder", "service/route/holder", "bgp/fw-lan-only/holder"]
+# Other tests restate the cells without a quorum, so `make test-all` leaves those to `make prove`.
+CELLS = [pytest.param(cell, marks=[] if Trait.QUORUM in cells.traits_of(cell) else pytest.mark.slow) for cell in CHOICE] + FURTHER
 
 
 def test_the_choice_has_every_column():
@@ -32,7 +34,7 @@ def runs(request):
     return Hearing(RESULTS / "judge", verdicts.read_list()).run(selected, jobs=3)
 
 
-@pytest.mark.parametrize("cell", CHOICE + FURTHER)
+@pytest.mark.parametrize("cell", CELLS)
 def test_a_cell_is_no_worse_than_listed(runs, cell):
     listed = verdicts.read_list()
     with invariant():

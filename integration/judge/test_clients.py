@@ -79,6 +79,7 @@ def test_a_holder_whose_replies_are_lost_hands_over(kind, family):
         assert f"handshakes of clients behind its router fail at {address}" in str(scene.nodes[0].query("events"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("verdict", ["drop", "reject with tcp reset"])
 def test_a_holder_that_admits_only_syns_hands_over(verdict):
     with running(Scene) as scene:
@@ -90,6 +91,7 @@ def test_a_holder_that_admits_only_syns_hands_over(verdict):
         assert "handshakes of clients behind its router fail" in str(scene.nodes[0].query("events"))
 
 
+@pytest.mark.slow
 def test_a_shared_fault_moves_the_vip_once_and_is_critical_until_its_repair():
     with running(Scene) as scene:
         moves = scene.moves()
@@ -100,6 +102,7 @@ def test_a_shared_fault_moves_the_vip_once_and_is_critical_until_its_repair():
         assert scene.moves() == moves + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Quorum, Reporting])
 def test_clients_alone_only_raise_the_alarm_where_a_move_would_reset_them_or_is_forbidden(kind):
     with running(kind) as scene, losing_replies(scene, scene.nodes[:1]):

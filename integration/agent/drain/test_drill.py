@@ -59,6 +59,7 @@ def test_a_drill_finds_a_standby_without_the_holders_program(stage):
     assert done.returncode == 1 and f"cannot reach {cluster.vip}:81" in done.stdout and holder.holder() == holder.name
 
 
+@pytest.mark.slow
 def test_a_drill_probes_every_vip_of_a_group(stage):
     other = "192.0.2.101"
     sibling = f"  other: {{addresses: [{other}/24], group: both}}"
@@ -72,6 +73,7 @@ def test_a_drill_probes_every_vip_of_a_group(stage):
     assert done.returncode == 1 and f"cannot reach {other}:80" in done.stdout and holder.holder() == holder.name, done.stdout
 
 
+@pytest.mark.slow
 def test_a_drill_finds_a_standby_whose_program_hangs_and_spares_its_connections(stage):
     cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
     programs = {host.name: host.start(sys.executable, "-m", "http.server", "81", log="http.log") for host in cluster.lan.nodes}
@@ -90,6 +92,7 @@ def test_a_drill_finds_a_standby_whose_program_hangs_and_spares_its_connections(
     assert holder.holder() == holder.name
 
 
+@pytest.mark.slow
 def test_a_refused_request_proves_no_service_and_a_move_warns_of_the_targets_connections(stage):
     cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
     program = "import http.server as s; s.BaseHTTPRequestHandler.do_HEAD = lambda it: it.send_error(400); s.test(port=81, bind='0.0.0.0')"
@@ -116,6 +119,7 @@ def test_a_drill_fails_if_the_holder_refuses_the_required_port(stage):
     assert done.returncode == 1 and f"refuses clients at {cluster.vip}:81" in done.stdout + done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind, named", [(socket.SOCK_STREAM, []), (socket.SOCK_DGRAM, [{"port": "82/udp"}])], ids=["tcp", "udp"])
 def test_a_drill_passes_beside_a_helpers_port_at_another_address(stage, kind, named):
     cluster = stage.cluster(nodes=2, heartbeat="100ms", vip_options={"requires": [{"port": 81}, *named]})

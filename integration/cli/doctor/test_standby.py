@@ -52,6 +52,7 @@ def test_a_failover_passes_over_a_preferred_standby_with_a_closed_listener(stage
     assert cluster["n2"].holder() == "n3"
 
 
+@pytest.mark.slow
 def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     holder = cluster.holder()
@@ -68,6 +69,7 @@ def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stag
     wait_until(lambda: is_served() and cluster.agreed() is holder, 30, "the VIP to leave the node whose client fails")
 
 
+@pytest.mark.slow
 def test_a_standbys_rules_are_read_for_the_interface_of_the_vip(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", **PRIVATE)
     holder = cluster.holder()
@@ -118,6 +120,7 @@ def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):
     wait_until(lambda: standby.holder() == holder.name, 30, "the VIP to leave the node without servers", every=0.3)
 
 
+@pytest.mark.slow
 def test_a_standby_without_the_holders_listener_is_named(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     holder = cluster.holder()
@@ -137,6 +140,7 @@ def test_a_key_that_would_stop_the_next_start_is_named(stage):
     assert any("would fail at its next start" in one and "chmod 600" in one for one in status["reasons"])
 
 
+@pytest.mark.slow
 def test_a_node_that_stood_still_is_not_said_to_start(stage):
     cluster = stage.cluster(nodes=2, heartbeat="50ms", vip_options={"announce": "1s"})
     holder = cluster.holder()

@@ -61,6 +61,7 @@ def look_up(home, address):
     home.changes = {"dns": {"dynamic": {"lookup": str(program)}}}
 
 
+@pytest.mark.slow
 def test_the_routers_own_port_does_not_pass_for_a_forward_and_a_wrong_lookup_is_never_published(homes):
     lab = homes()
     home = lab.home
@@ -131,6 +132,7 @@ def test_clients_follow_the_home_site_through_changes_of_address_and_restarts(ho
     wait_until_ok(lab)
 
 
+@pytest.mark.slow
 def test_a_reconnecting_router_never_publishes_its_old_address(homes):
     lab = homes().start(wait=False)
     wait_until_ok(lab)
@@ -197,6 +199,7 @@ def test_a_home_site_that_clients_cannot_reach_is_unhealthy_and_never_published(
     wait_until(lambda: record(lab) == [lab.home.address], 30, "the address of the home site", 0.1)
 
 
+@pytest.mark.slow
 def test_two_fixed_sites_answer_for_the_home_site(homes):
     lab = homes({"home": 1, "berlin": 2, "lisbon": 1}).start(wait=False)
     wait_until_ok(lab)
@@ -214,6 +217,7 @@ def test_two_fixed_sites_answer_for_the_home_site(homes):
     wait_for_clients(lab, [resolver], lab.berlin)
 
 
+@pytest.mark.slow
 def test_a_forward_can_be_repaired_while_the_vps_is_dead(homes):
     lab = homes()
     home = lab.home

@@ -43,6 +43,7 @@ def test_a_stranger_at_a_freed_address_gets_no_client_from_any_member(zone):
     zone.wait_for_answers([stranger, other])
 
 
+@pytest.mark.slow
 def test_an_outage_of_the_members_costs_no_server_without_an_agent_its_place(zone):
     servers = zone.add(2)
     for server in servers:
@@ -57,6 +58,7 @@ def test_an_outage_of_the_members_costs_no_server_without_an_agent_its_place(zon
     zone.wait_for_answers(servers)
 
 
+@pytest.mark.slow
 def test_a_new_machine_waits_for_a_recycled_name(zone):
     old, *others = zone.add(3)
     invitation = zone.invite("app")
@@ -88,6 +90,7 @@ def test_many_servers_leave_at_once_without_a_failed_request(zone):
     assert set(zone.rows()) == {last.name}
 
 
+@pytest.mark.slow
 def test_a_leave_goes_before_the_next_server_of_a_run(zone):
     *targets, leaving = zone.add(4)
     n1 = zone["n1"]
@@ -98,6 +101,7 @@ def test_a_leave_goes_before_the_next_server_of_a_run(zone):
     assert "3 of 3 done" in succeeded(n1.afloat("rolling"))
 
 
+@pytest.mark.slow
 def test_a_run_skips_an_earlier_loss_and_can_skip_one_during_its_turn(zone):
     early, during, _, _ = zone.add(4)
     n1 = zone["n1"]
@@ -111,6 +115,7 @@ def test_a_run_skips_an_earlier_loss_and_can_skip_one_during_its_turn(zone):
     assert ask(n1, "drains") == []
 
 
+@pytest.mark.slow
 def test_no_view_hides_one_fact_behind_another(zone):
     server, _ = zone.add(2)
     n1 = zone["n1"]

@@ -12,6 +12,7 @@ def shell(machine, command):
     return machine.run("bash", "-eo", "pipefail", "-c", command, timeout=120).stdout
 
 
+@pytest.mark.slow
 def test_a_new_cluster_survives_a_second_init_a_new_host_name_and_a_removal(machines):
     nodes = {machine.name: machine for machine in machines(3)}
     for machine in nodes.values():
