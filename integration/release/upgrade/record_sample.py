@@ -147,7 +147,7 @@ class Recorder:
                 command(agent, "reload")
 
     def lead(self) -> None:
-        """The leader is not the preferred node, so only the record can bring it back."""
+        """The leader is not the preferred node, and has a predecessor."""
         lab = self._lab
         until(lambda: any(lab.shared.glob("*.leads")) or not lab.n1.afloat("move", "queue", "n1").returncode, "the first leader")
         until(lambda: (lab.shared / "n2.leads").exists() or not lab.n1.afloat("move", "queue", "n2").returncode, "the leader n2")

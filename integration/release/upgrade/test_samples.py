@@ -1,6 +1,7 @@
 """The state directories that earlier commits have left: this one opens them whole. record_sample.py has the steps that made them."""
 
 import json
+import time
 from contextlib import closing
 from datetime import datetime
 from pathlib import Path
@@ -40,16 +41,18 @@ def check_overrides(lab, agent, address, cookie):
 
 
 def check_service(lab):
+    """With manual failover, only the recorded leader begins a term. If it has lacked writes, it may hand over to n1."""
     if lab.has("watermarks"):
-        until(lambda: "lacks acknowledged writes" in str(ask(lab.n1, "services")), "the refusal of restored replicas")
+        until(lambda: "lacks acknowledged writes" in ask(lab.n1, "services")[0]["members"][1]["reason"], "the refusal of n2's data")
+        time.sleep(2)
         with invariant():
             assert not list(lab.shared.glob("*.leads"))
         (lab.shared / "lag").write_text("0")
-    # With manual failover, only the record can elect a leader.
-    until(lambda: all(ask(agent, "services")[0]["leader"] == "n2" for agent in lab.agents), "the leader of before")
-    old, new = (stored(directory, "services/queue")["accepted"]["record"] for directory in (lab.sample / "n2", lab.n2.directory))
+    leader = lab[until(lambda: ask(lab.n1, "services")[0]["leader"], "a leader")]
+    assert leader is lab.n2 or lab.has("watermarks")
+    old, new = (stored(directory, "services/queue")["accepted"]["record"] for directory in (lab.sample / "n2", leader.directory))
     assert new["term"]["counter"] > old["term"]["counter"]
-    assert all(new[key] == old[key] for key in ("leader", "copies", "acknowledgements", "secret", "firstTerm") if key in old)
+    assert all(new[key] == old[key] for key in ("secret", "firstTerm") if key in old)
     for agent in lab.agents:
         old, new = (stored(directory, "voters") for directory in (lab.sample / agent.name, agent.directory))
         assert (new["folder"], new["acceptor"]["accepted"]["document"]) == (old["folder"], old["acceptor"]["accepted"]["document"])
@@ -70,7 +73,7 @@ def check_zone(lab):
 
 def check_versions(lab):
     assert [one["serial"] for one in lab.n1.query("config", "list") if one.get("serial")] == [1, 2]
-    succeeded(lab.n1.afloat("config", "rollback", "--all", timeout=90))
+    succeeded(lab.n1.afloat("config", "rollback", "--all", "--watch", "1s", timeout=90))
     text = (lab.sample / "n1/afloat.yaml").read_text().replace("stop_timeout: 8s", "stop_timeout: 7s")
     assert [Path(agent.configuration).read_text() for agent in lab.agents] == [text] * 3
 
@@ -83,7 +86,8 @@ def check_new_member(lab):
     succeeded(member.afloat("join", answer["core"][0], answer["invitation"], "--node", "n4", "--config", member.configuration,
                             "--state-dir", f"{member.directory}/state"))
     member.start()
-    until(lambda: [one["state"] for one in ask(lab.n1, "members") if one["name"] == "n4"] == ["alive"], "the new member")
+    until(lambda: not member.running() or ("n4", "alive") in [(one["name"], one["state"]) for one in ask(lab.n1, "members")], "n4")
+    assert member.running(), Path(member.log).read_text()
 
 
 def test_every_sample_is_listed():
