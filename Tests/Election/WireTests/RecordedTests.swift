@@ -15,7 +15,7 @@ import Wire
     return stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
   }
 
-  /// In each sample, n2 hands the VIP web to n1.
+  /// In each sample, n2 holds the VIP web and releases it.
   @Test("are signed, whole and understood", arguments: [("b983acc1", "0.3.0"), ("c00399a", "0.1.0")])
   func recorded(commit: String, version: String) throws {
     let folder = Self.samples.appendingPathComponent(commit)
@@ -39,7 +39,7 @@ import Wire
       }
     }
     #expect(senders == Set(["n1", "n2", "n3"].map { StableHash.hash($0) }))
-    #expect(holders == Set(["n1", "n2"].map { StableHash.hash($0) }))
+    #expect(holders == [StableHash.hash("n2")])
     #expect(releases > 0)
     #expect(versions.contains(version))
   }

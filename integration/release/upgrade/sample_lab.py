@@ -138,6 +138,8 @@ class SampleLab(Zone):
         for node in [*self.nodes, self.newcomer]:
             if node.running():
                 node.kill()
+        for member in self.agents:
+            member.clear_away()
         super().__exit__(*failure)
 
 

@@ -1,7 +1,6 @@
 """The state directories that earlier commits have left: this one opens them whole. record_sample.py has the steps that made them."""
 
 import json
-import time
 from contextlib import closing
 from datetime import datetime
 from pathlib import Path
@@ -41,18 +40,11 @@ def check_overrides(lab, agent, address, cookie):
 
 
 def check_service(lab):
-    """With manual failover, only the recorded leader begins a term. If it has lacked writes, it may hand over to n1."""
-    if lab.has("watermarks"):
-        until(lambda: "lacks acknowledged writes" in ask(lab.n1, "services")[0]["members"][1]["reason"], "the refusal of n2's data")
-        time.sleep(2)
-        with invariant():
-            assert not list(lab.shared.glob("*.leads"))
-        (lab.shared / "lag").write_text("0")
-    leader = lab[until(lambda: ask(lab.n1, "services")[0]["leader"], "a leader")]
-    assert leader is lab.n2 or lab.has("watermarks")
-    old, new = (stored(directory, "services/queue")["accepted"]["record"] for directory in (lab.sample / "n2", leader.directory))
-    assert new["term"]["counter"] > old["term"]["counter"]
-    assert all(new[key] == old[key] for key in ("secret", "firstTerm") if key in old)
+    # With manual failover, only the record can elect a leader.
+    until(lambda: ask(lab.n2, "services")[0]["leader"] == "n2" and (lab.shared / "n2.leads").exists(), "the leader of before")
+    old, new = (stored(directory, "services/queue")["accepted"]["record"] for directory in (lab.sample / "n2", lab.n2.directory))
+    assert all(new[key] == old[key] for key in ("leader", "secret", "firstTerm") if key in old)
+    until(lambda: ask(lab.n1, "services")[0]["term"] > old["term"]["counter"], "a later term")
     for agent in lab.agents:
         old, new = (stored(directory, "voters") for directory in (lab.sample / agent.name, agent.directory))
         assert (new["folder"], new["acceptor"]["accepted"]["document"]) == (old["folder"], old["acceptor"]["accepted"]["document"])
@@ -83,6 +75,7 @@ def check_new_member(lab):
     member, answer = Agent(lab.lan.client, "", "n4"), json.loads(succeeded(lab.n1.afloat("invite", "--member", "--json")))
     Path(member.configuration).unlink()
     member.launcher = lab.n1.launcher
+    lab.agents.append(member)
     succeeded(member.afloat("join", answer["core"][0], answer["invitation"], "--node", "n4", "--config", member.configuration,
                             "--state-dir", f"{member.directory}/state"))
     member.start()
@@ -97,7 +90,6 @@ def test_every_sample_is_listed():
 @pytest.mark.parametrize("commit", RECORDED)
 def test_a_cluster_goes_on_as_it_was(restored, commit):
     lab = restored(commit)
-    (lab.shared / "lag").write_text("50" if lab.has("watermarks") else "0")
     with closing(Webhook(lab.lan.client)) as webhook:
         for node in lab.nodes:
             if node in (*lab.agents, lab.s1, lab.s2, lab.s3, lab.helsinki):
@@ -122,6 +114,17 @@ def test_a_cluster_goes_on_as_it_was(restored, commit):
         if commit == next(one for one in COMMITS if has(one, "apply")):
             check_new_member(lab)
     assert not list(lab.shared.rglob("*.damaged"))
+
+
+@pytest.mark.parametrize("commit", [commit for commit in RECORDED if has(commit, "watermarks")])
+def test_the_watermarks_keep_restored_replicas_from_leading(restored, commit):
+    lab = restored(commit)
+    (lab.shared / "lag").write_text("50")
+    for agent in lab.agents:
+        agent.start()
+    until(lambda: "lacks acknowledged writes" in str(ask(lab.n1, "services")) or any(lab.shared.glob("*.leads")), "a verdict")
+    with invariant():
+        assert not list(lab.shared.glob("*.leads"))
 
 
 @pytest.mark.parametrize("commit", RECORDED)

@@ -34,10 +34,11 @@ import Testing
 
     if let recorded = FileManager.default.contents(atPath: sample + "/store/state.json") {
       let opened = try object(JSONEncoder().encode(state))
-      for (key, value) in try object(recorded) {
-        let isEqual = NSArray(array: [opened[key] ?? NSNull()]).isEqual(to: [value])
-        #expect(isEqual, "\(key)")
+      let stored = try object(recorded)
+      let texts = try [stored, opened.filter { stored[$0.key] != nil }].map { (fields: [String: Any]) -> String in
+        String(decoding: try JSONSerialization.data(withJSONObject: fields, options: .sortedKeys), as: UTF8.self)
       }
+      #expect(texts[0] == texts[1])
       return
     }
     func lines(_ name: String) -> [String]? {
