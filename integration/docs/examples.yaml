@@ -211,7 +211,7 @@ variants:
   services.NAME.open_replicas: [&database {services.NAME.kind: postgresql}]
   services.NAME.postgresql: [*database]
   services.NAME.run: [{services.NAME.run: {check: /bin/true, promote: /bin/true, demote: /bin/true, follow: /bin/true, sync: /bin/true, rebuild: /bin/true}}]
-  listeners.NAME.session: [{listeners.NAME: {bind: "192.0.2.100:53/udp", mode: direct, pool: NAME}, pools.NAME.servers.NAME: "192.0.2.21:53"}]
+  listeners.NAME.session: [{listeners.NAME: {bind: "192.0.2.100:53/udp", mode: direct, pool: NAME}, pools.NAME.servers.NAME: "192.0.2.21:53", pools.NAME.check: tcp}]
   listeners.NAME.bind.proxy_from: [{listeners.NAME.bind.proxy_protocol: yes}]
   listeners.NAME.forwarded: [{listeners.NAME.forwarded.trust: [192.0.2.0/24]}]
   listeners.NAME.tls: [{listeners.NAME.tls: {certificates: c.crt, client_ca: a.crt}}]

@@ -94,10 +94,10 @@ def test_a_port_that_the_host_contradicts_is_told_only_on_request(lone):
 
 
 def test_a_rule_on_the_host_field_holds_for_the_host_of_a_target(lone):
-    wire = lone(mirror, listener="routes: [{match: {header_regex: {Host: admin}}, respond: {status: 403}}]").dial()
+    wire = lone(mirror, listener="routes: [{match: {header_regex: {Host: admin}}, respond: {status: 204}}]").dial()
     wire.send("GET http://admin.example/ HTTP/1.0\r\n\r\n")
     with invariant():
-        assert wire.response()[0].status == 403
+        assert wire.response()[0].status == 204
 
 
 @pytest.mark.parametrize("on_down", ["finish", "reset"])
