@@ -14,7 +14,6 @@ from release.upgrade.sample_lab import ADOPTED_VIP, CERTIFIED, COMMITS, REFUSED,
 from support.alert_receivers import Webhook
 
 PATIENCE = 40
-RECORDED = sorted(path.name for path in SAMPLES.iterdir())
 
 
 def until(condition, what):
@@ -84,10 +83,10 @@ def check_new_member(lab):
 
 
 def test_every_sample_is_listed():
-    assert set(RECORDED) <= set(COMMITS)
+    assert sorted(path.name for path in SAMPLES.iterdir()) == sorted(COMMITS)
 
 
-@pytest.mark.parametrize("commit", RECORDED)
+@pytest.mark.parametrize("commit", COMMITS)
 def test_a_cluster_goes_on_as_it_was(restored, commit):
     lab = restored(commit)
     with closing(Webhook(lab.lan.client)) as webhook:
@@ -116,7 +115,7 @@ def test_a_cluster_goes_on_as_it_was(restored, commit):
     assert not list(lab.shared.rglob("*.damaged"))
 
 
-@pytest.mark.parametrize("commit", [commit for commit in RECORDED if has(commit, "watermarks")])
+@pytest.mark.parametrize("commit", [commit for commit in COMMITS if has(commit, "watermarks")])
 def test_the_watermarks_keep_restored_replicas_from_leading(restored, commit):
     lab = restored(commit)
     (lab.shared / "lag").write_text("50")
@@ -127,7 +126,7 @@ def test_the_watermarks_keep_restored_replicas_from_leading(restored, commit):
         assert not list(lab.shared.glob("*.leads"))
 
 
-@pytest.mark.parametrize("commit", RECORDED)
+@pytest.mark.parametrize("commit", COMMITS)
 def test_nodes_without_peers_go_on_as_they_were(restored, commit):
     lab = restored(commit)
     lab.n1.launcher = []
