@@ -28,7 +28,9 @@ def set_clock(agent: Agent, offset: int) -> None:
     subprocess.run(["gcc", "-shared", "-fPIC", "-x", "c", "-o", timers, "-"], input=_TIMERS, text=True, check=True)
     (library,) = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
     # Swift finds its arguments beside the environment, so the library must not add FAKETIME_SHARED itself.
-    agent.launcher = ["env", f"LD_PRELOAD={timers}:{library}", f"FAKETIME_TIMESTAMP_FILE={file}", "FAKETIME_NO_CACHE=1",
+    # It also names a semaphore after the process id, and fails if a killed process has left that name in /dev/shm.
+    agent.launcher = ["unshare", "--mount", "sh", "-ec", 'mount -t tmpfs tmpfs /dev/shm; exec "$@"', "sh",
+                      "env", f"LD_PRELOAD={timers}:{library}", f"FAKETIME_TIMESTAMP_FILE={file}", "FAKETIME_NO_CACHE=1",
                       "FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_FORCE_MONOTONIC_FIX=0", "FAKETIME_SHARED=/none /none"]
 
 

@@ -163,7 +163,9 @@ class Recorder:
             command(agent, "switch", "web/default", "static")
         command(lab.n1, "drain", "n3", "--reason", "a new disk", "--detach")
         if lab.has("zone"):
-            failed = lab.n1.afloat("rolling", "--node", "s2", "--", "/bin/false", timeout=PATIENCE)
+            # The run stores its command's environment, which must not be the recording machine's.
+            failed = lab.n1.host.run(f"{lab.n1.programs}/afloat", "rolling", "--socket", lab.n1.socket, "--node", "s2", "--", "/bin/false",
+                                     check=False, timeout=PATIENCE, env={"PATH": "/usr/sbin:/usr/bin"})
             assert "exit status 1" in failed.stdout + failed.stderr, failed
         if lab.has("sites"):
             command(lab.helsinki, "dns", "move", "www", "helsinki")
