@@ -130,6 +130,19 @@ def test_new_keys_keep_sticky_clients_and_end_invitations(members):
     assert cluster.lan.client.run("curl", "-s", "-b", jar, *[url] * 6).stdout == server * 6
 
 
+def test_no_member_is_invited_while_an_upgraded_listener_has_its_earlier_defaults(members):
+    cluster = members(count=1)
+    text = cluster.text.replace("pool: app}", "pool: app, forwarded: {trust: [192.0.2.9]}}")
+    succeeded(cluster.apply(text, "--watch", "0"))
+    cluster["n1"].stop()
+    cluster.file("n1", "state/present-defaults.json").unlink()
+    cluster["n1"].start()
+    cluster.wait_until_calm()
+    assert "forwarded.keep" in refused(cluster["n1"].afloat("invite", "--member"))
+    succeeded(cluster.apply(text.replace("9]}", "9], keep: all}"), "--watch", "0"))
+    cluster.invite()
+
+
 def test_a_rotation_leaves_no_key_that_a_removed_member_knows(members):
     cluster = members(count=4)
     succeeded(cluster.apply(cluster.text.replace("prefer: [n1]", "prefer: [n1, n4]"), "--watch", "0"))

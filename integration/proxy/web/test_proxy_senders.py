@@ -68,7 +68,7 @@ def test_an_upgraded_node_keeps_its_earlier_defaults_until_the_file_sets_the_key
         return bool(connect(lone, OUTSIDER, 80)), host == "other.example.net"
 
     lone.agent.stop()
-    Path(lone.agent.directory, "state/earlier-defaults.json").unlink()
+    Path(lone.agent.directory, "state/present-defaults.json").unlink()
     lone.start(CONFIGURATION).reload(CONFIGURATION + "# edited\n")
     lone.agent.stop()
     status = lone.start(CONFIGURATION + "# edited\n").agent.afloat("status").stdout

@@ -7,12 +7,12 @@ internal import Kernel
 internal import Primitives
 
 struct EarlierDefaults {
-  /// The digests of the accepted configurations that have the earlier defaults.
+  /// The digests of the accepted configurations with the present defaults. Release 0.3.0 lists none, also after a downgrade.
   private let file: StateFile<[UInt64]>
   private let history: ConfigurationHistory
 
   init(stateDirectory: String) {
-    file = StateFile(stateDirectory + "/earlier-defaults.json", onDamage: .reset)
+    file = StateFile(stateDirectory + "/present-defaults.json", onDamage: .reset)
     history = ConfigurationHistory(directory: stateDirectory)
   }
 
@@ -27,7 +27,8 @@ struct EarlierDefaults {
       !listeners[$0].forwardedDropped.isEmpty || listeners[$0].proxySenders.contains(where: \.isDefault)
     }
     guard !places.isEmpty, case let accepted = accepted, let last = accepted.last,
-      case let earlier = (try? file.read().value) ?? accepted, earlier.contains(last) || earlier.contains(digest)
+      case let earlier = Set(accepted).subtracting((try? file.read().value) ?? []),
+      earlier.contains(last) || earlier.contains(digest)
     else { return [] }
     var warnings: [String] = []
     for place in places {
@@ -52,7 +53,7 @@ struct EarlierDefaults {
   func note(_ bytes: [UInt8], hasThem: Bool) throws {
     let (stored, known): ([UInt64]?, [UInt64]) = (try? file.read().value, accepted)
     let digest: UInt64 = StableHash.hash(bytes)
-    let next: [UInt64] = (stored ?? known).filter { $0 != digest && known.contains($0) } + (hasThem ? [digest] : [])
+    let next: [UInt64] = (stored ?? []).filter { $0 != digest && known.contains($0) } + (hasThem ? [] : [digest])
     if next != stored { try file.write(next) }
   }
 }

@@ -34,7 +34,7 @@ package enum ApplyFeature: JoiningFeature {
       let place = ApplyPlace(path: path, cluster: cluster, context)
       let driver = ApplyDriver(place)
       let orders = ApplyOrders(place, driver)
-      let admission = MemberAdmission(orders)
+      let admission = MemberAdmission(orders, earlierDefaults: context.plan.earlierDefaults)
       let notices = RemovalNotices(place, driver)
       try await notices.refuseStartIfRemoved()
       return [

@@ -34,14 +34,24 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
   private let orders: ApplyOrders
   private let open = Mutex<[Open]>([])
   private let guests = AsyncStream.makeStream(of: ChannelGuest.self, bufferingPolicy: .bufferingOldest(maximumCount))
+  /// See `SupervisorPlan.earlierDefaults`.
+  private let earlierDefaults: Mutex<[String]>
 
-  init(_ orders: ApplyOrders) { self.orders = orders }
+  init(_ orders: ApplyOrders, earlierDefaults: [String]) {
+    self.orders = orders
+    self.earlierDefaults = Mutex(earlierDefaults)
+  }
+
+  func follow(_ plan: SupervisorPlan) { earlierDefaults.withLock { $0 = plan.earlierDefaults } }
 
   var cluster: Cluster { orders.cluster }
 
   func invite(_ request: APIMemberInviteRequest, _ agent: any RunningAgent) async throws -> APIInviteAnswer {
     _ = try await orders.signingKeys()
     let role: MemberConfiguration.Role = request.witness == true ? .witness : .voter
+    if role == .voter, let kept = earlierDefaults.withLock({ $0.first }) {
+      throw Refusal(.conflict, "a new member would treat clients differently, because \(kept)")
+    }
     let one = Open(
       invitation: MemberInvitation(), until: Clock.monotonic + Self.lifetime, role: role, by: request.by,
       round: round(agent), key: plan.cluster.keys[0])
