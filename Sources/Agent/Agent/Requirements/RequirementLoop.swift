@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Glibc
 internal import Kernel
 internal import Primitives
 
@@ -212,7 +213,14 @@ final class RequirementLoop {
     let own: [String: [AddressPrefix]] = needsAddresses ? NetlinkConnection.ownNetworks() : [:]
     let held: [IPAddress] = needsAddresses ? NetlinkConnection.ownAddresses() : []
     for (isUDP, group) in Dictionary(grouping: ports.keys, by: { $0.port?.isUDP == true }) {
-      guard let all = try? ConnectionTable.sockets(isUDP: isUDP) else { continue }
+      let all: [ConnectionTable.Listener]
+      do { all = try ConnectionTable.sockets(isUDP: isUDP) } catch {
+        // A shortage passes, and keeps the last result. A missing module does not pass.
+        guard error.code == ENOENT else { continue }
+        let cause = "the kernel cannot list its sockets (load the module \(isUDP ? "udp_diag" : "tcp_diag"))"
+        for kind in group { answer(kind, met: false, cause) }
+        continue
+      }
       let ipv6Only: Set<UInt64> = Set(all.filter(\.isIPv6Only).map(\.inode))
       for kind in group {
         let sockets: [UInt64: IPAddress] = all.filter { $0.local.port == kind.port?.number }.reduce(into: [:]) {
