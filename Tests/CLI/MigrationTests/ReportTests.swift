@@ -28,6 +28,7 @@ import Testing
     ("server Squid-2 192.0.2.22:8080", "absolute URL"), ("option http-use-proxy-header", "absolute URL"),
     ("http-request deny if { path_beg /a/ }", "/%61"), ("http-request deny unless { path /a }", "/%61"),
     ("http-request auth if { path /a } !{ http_auth(u) }\nuserlist u\nuser a insecure-password b", "/ADMIN"),
+    ("http-request deny if { path_beg /admin }", "/ADMIN"),
     ("bind :443 ssl crt /s.pem verify required ca-file /c.pem", "421"),
   ])
   func `names a difference of HTTP only where it applies`(_ lines: String, _ words: String) throws {

@@ -29,12 +29,14 @@ extension HAProxyTranslator {
           + "To close server connections after each request, set `reuse: never` in the pool.")
     }
     if routes.contains(where: Self.matchesPaths), !showsStatistics(frontend.head) {
-      let hasPassword: Bool = routes.contains { $0.items.contains { $0.mapping?["auth"] != nil } }
+      let protects = routes.flatMap(\.items).compactMap(\.mapping).contains {
+        $0["auth"] != nil || (400..<500).contains($0["respond"]?.mapping?["status"]?.integer ?? 0)
+      }
       frontend.head.note(
         .changed,
         "Path rules now see the decoded and normalised path, so a rule for /a also matches /%61 and //a. "
           + "Invalid percent-encoding gets 400"
-          + (hasPassword ? ", and so does another spelling of a protected or denied path (/ADMIN for /admin)." : "."))
+          + (protects ? ", and so do .. and another spelling of a protected or denied path (/ADMIN for /admin)." : "."))
     }
     for backend in used where pools[backend.name] != nil && Self.seemsForwardProxy(backend, behind: frontend) {
       backend.head.note(
