@@ -42,7 +42,7 @@ class Module:
 
     def testable_imports(self) -> list[str]:
         texts = (Path(file).read_text(encoding="utf-8") for file in self._sources)
-        return sorted({name for text in texts for name in re.findall(r"^@testable import (\w+)", text, re.MULTILINE)})
+        return sorted({name for text in texts for name in re.findall(r"^ *@testable import (\w+)", text, re.MULTILINE)})
 
     def compile(self, copied: Collection[str], *options: str) -> None:
         """`copied` names the modules that have a second copy."""
