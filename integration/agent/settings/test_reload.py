@@ -160,6 +160,7 @@ def test_a_file_with_errors_is_refused_with_all_of_them(pool):
     assert any("refused" in warning and "the previous one stays in effect" in warning for warning in warnings), warnings
     assert set(pool.states().values()) == {"up"}
     assert events(pool.agent, "reload_refused")
+    assert "htp" in done.stderr and "htp" not in str([warnings, pool.agent.query("events")]), "a read-only token gets these"
     pool.write()
     assert pool.agent.afloat("reload").returncode == 0
     assert not any("refused" in warning for warning in pool.agent.query("status")["warnings"])

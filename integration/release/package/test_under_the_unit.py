@@ -76,7 +76,8 @@ def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(mac
     file.write_text(SITE % ("ruotes", "third"))
     machine.run("dpkg", "-i", "/root/afloat.deb")
     status = machine.run("afloat", "status", check=False).stdout
-    assert served(machine) == "first" and status.startswith("DEGRADED") and "last accepted" in status and "ruotes" in status
+    assert served(machine) == "first" and status.startswith("DEGRADED") and "last accepted" in status and "afloat check" in status
+    assert "ruotes" not in status + machine.run("afloat", "events").stdout and "ruotes" in machine.run("journalctl", "-u", "afloat").stdout
     assert "before-rollback" in machine.run("afloat", "config", "rollback").stdout and "first" in file.read_text()
     machine.run("afloat", "status")
 

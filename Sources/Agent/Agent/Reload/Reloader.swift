@@ -120,9 +120,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   }
 
   func noteRefusal(_ refusal: Refusal) {
-    let first = refusal.body.lines?.first ?? refusal.body.error
-    let more = (refusal.body.lines?.count ?? 1) - 1
-    let words = first + (more > 0 ? " (and \(more) more; see afloat check)" : "")
+    // The lines quote the file, which a reader of the status and the events may not see.
+    let words = refusal.body.error + (refusal.body.lines == nil ? "" : " (see afloat check)")
     let time = APITime(unixNanoseconds: Clock.unixNanoseconds)
     board.refuse("the configuration was refused at \(time) and the previous one stays in effect: \(words)")
     events.record("reload_refused", subject: plan.node.text, cause: words, level: .warning)

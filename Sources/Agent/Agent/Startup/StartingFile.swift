@@ -15,6 +15,8 @@ struct StartingFile {
   let contents: FileContents?
   /// The errors of the file on the disk, if the last accepted one replaces it.
   private(set) var errors: [String] = []
+  /// The errors may quote the file, so only the log has them.
+  private var quotesFile: Bool = false
 
   init(_ options: AgentOptions, _ features: [any Feature.Type], isBare: Bool) throws {
     let own = Result { try Self(options, text: nil, isBare: isBare) }
@@ -34,7 +36,8 @@ struct StartingFile {
     case .success(let file): accepted.errors = try file.obstacles(since: accepted, options, features)
     // A valid file without this node has taken it out of the cluster.
     case .failure(let error as NodeNameFault): throw error
-    case .failure(let error): accepted.errors = (error as? SettingsError)?.lines ?? ["\(error)"]
+    case .failure(let error as SettingsError): (accepted.errors, accepted.quotesFile) = (error.lines, true)
+    case .failure(let error): accepted.errors = ["\(error)"]
     }
     self = accepted.errors.isEmpty ? try own.get() : accepted
   }
@@ -90,6 +93,7 @@ struct StartingFile {
   var warning: String? {
     guard !errors.isEmpty else { return nil }
     return "this agent has started with the last accepted configuration, because the current file has errors: "
-      + errors.prefix(3).joined(separator: "; ") + " (fix them and run afloat reload, or run afloat config rollback)"
+      + (quotesFile ? "afloat check lists them" : errors.prefix(3).joined(separator: "; "))
+      + " (fix them and run afloat reload, or run afloat config rollback)"
   }
 }
