@@ -40,6 +40,13 @@ listeners:
       - {match: {path_prefix: /inside, not: {source: OFFICE/32}}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path_prefix: /staff}, auth: {basic: "file:$dir/users"}, pool: app}
     pool: app
+  front:
+    bind: ["*:84"]
+    routes:
+      - {match: {path: /index.php}, pool: app, exempt: yes}
+      - {match: {path_regex: "[.]php$"}, respond: {status: 403}}
+      - {match: {path_regex: "^/[A-Z]"}, respond: {status: 404}}
+    pool: app
   gate: {bind: ["*:83"], routes: [{match: {not: {source: OFFICE/32}}, respond: {status: 403}}], pool: app}
 pools:
   app: {servers: {s1: $b1:8080}, check: none}
@@ -92,6 +99,14 @@ def test_a_deny_rule_holds_for_every_spelling_that_the_application_serves(site, 
 
 def test_other_paths_keep_their_spellings(site):
     assert fetch(site.lan.nodes[0], site.address, 81, "/SHOP/")[1] == b"public"
+
+
+@pytest.mark.parametrize("path, status", [
+    ("/index.php/apps", 200), ("/abc", 200), ("/Abc", 404), ("/iNDEX.php/apps", 400), ("/other.php/apps", 400), ("/index.php/a.php", 403)])
+def test_a_front_controller_and_a_rule_against_capitals_keep_their_meaning(site, path, status):
+    head, _ = fetch(site.lan.client, site.address, 84, path)
+    with invariant():
+        assert head.status == status
 
 
 def test_all_spellings_share_a_rate_limit(site):

@@ -37,9 +37,11 @@ extension RouteBuilder {
     // A client's own credentials claim no identity, and other routes may need them.
     reserved.remove("authorization")
     for route in listener.routes where protects || limits {
+      // Without its case, a rule against capitals would refuse every path.
+      let namesCapitals = route.auth == nil && route.match.pathPatterns.contains(where: \.hasCapitalsAlone)
       matches.append(
         RouteMatch(
-          conditions: try conditions(route.match.lenient, route.name, ignoresCase: true),
+          conditions: try conditions(route.match.lenient, route.name, ignoresCase: !namesCapitals),
           exceptions: try conditions(route.exception.lenient, route.name, ignoresCase: true)))
     }
     let proxy: IPAddress? =
@@ -173,6 +175,14 @@ extension RecordMemory {
 
 extension ListenerConfiguration {
   var compresses: Bool { ([compress] + routes.map(\.compress)).contains { $0?.with.isEmpty == false } }
+}
+
+extension String {
+  /// Whether this pattern has the range of capitals, but not that of small letters.
+  fileprivate var hasCapitalsAlone: Bool {
+    func has(_ range: String) -> Bool { utf8.indices.contains { utf8[$0...].starts(with: range.utf8) } }
+    return has("A-Z") && !has("a-z")
+  }
 }
 
 extension RouteConfiguration.Match {

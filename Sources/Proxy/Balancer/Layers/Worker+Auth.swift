@@ -96,10 +96,23 @@ extension Worker {
         {
           continue
         }
-        if matches[place].verdict(on: stem, patternMatcher) != .differs { return place }
+        if matches[place].verdict(on: stem, patternMatcher) != .differs,
+          !sent.starts(with: stem.path.text) || !earlierRouteOpens(stem, before: place, client)
+        {
+          return place
+        }
       }
     }
     return nil
+  }
+
+  /// Whether the script itself would reach this request's pool by an open route before this place, as a front controller does.
+  private func earlierRouteOpens(_ stem: RouteRequest, before place: Int, _ client: Client) -> Bool {
+    for route in snapshot.listeners[Int(client.pointee.listener)].routes[..<place]
+    where route.match.verdict(on: stem, patternMatcher) != .differs {
+      return !route.protects && route.hasPool { $0 == client.pointee.exchange.pool }
+    }
+    return false
   }
 
   /// Whether the request would also reach its pool without the routes that ignore its script.
