@@ -25,7 +25,7 @@ listeners.NAME.tls:
   - {certificates: acme, acme: {contact: admin@example.org, names: a.example}}
   - {certificates: acme, acme: {contact: admin@example.org, names: a.example, dns: {run: /bin/true, resolver: 192.0.2.53}}}
 listeners.NAME.compress: [{}]
-listeners.NAME.forwarded: [{trust: [192.0.2.8]}]
+listeners.NAME.forwarded: [{trust: [192.0.2.8/32]}]
 listeners.NAME.routes:
   - [{redirect: {to: /}, rate_limit: {requests: 1}}]
   - [{respond: {}}]

@@ -132,14 +132,14 @@ def test_new_keys_keep_sticky_clients_and_end_invitations(members):
 
 def test_no_member_is_invited_while_an_upgraded_listener_has_its_earlier_defaults(members):
     cluster = members(count=1)
-    text = cluster.text.replace("pool: app}", "pool: app, forwarded: {trust: [192.0.2.9]}}")
+    text = cluster.text.replace("pool: app}", "pool: app, forwarded: {trust: [192.0.2.9/32]}}")
     succeeded(cluster.apply(text, "--watch", "0"))
     cluster["n1"].stop()
     cluster.file("n1", "state/present-defaults.json").unlink()
     cluster["n1"].start()
     cluster.wait_until_calm()
     assert "forwarded.keep" in refused(cluster["n1"].afloat("invite", "--member"))
-    succeeded(cluster.apply(text.replace("9]}", "9], keep: all}"), "--watch", "0"))
+    succeeded(cluster.apply(text.replace("32]}", "32], keep: all}"), "--watch", "0"))
     cluster.invite()
 
 
