@@ -129,7 +129,8 @@ def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on
     assert served_by_all(authority, cluster.agents).serial_number == bought.serial
 
     last.stop()
-    Path(last.directory, "bought.pem").unlink()
+    for file in (Path(last.directory, "bought.pem"), *Path(last.directory, "state/certificates").iterdir()):
+        file.unlink()
     last.start()
     assert served_by_all(authority, [last]).serial_number != bought.serial
     wait_until(lambda: "lacks the certificate of listener" in last.afloat("vips").stdout, 20, "the cause")
