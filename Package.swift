@@ -501,8 +501,8 @@ let targets: [[Target]] = [
           "HAProxyFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ] + indirectProducts),
-      program("afloat-elector", ["Elector"]),
-      // Folding identical functions saves about 500 kB. It would confuse comparisons of key paths, and the balancer has none.
+      // Folding identical functions makes these smaller. It would confuse comparisons of key paths, and these two have none.
+      program("afloat-elector", ["Elector"], linking: ["--icf=all"]),
       program("afloat-balancer", ["Balancer"], linking: ["--icf=all"]),
       program("afloat-sim", ["Simulator", "Cloud", "ClusterNode", "FirewallRules", "Services", "Primitives"]),
       tests("TidyTests", []),
