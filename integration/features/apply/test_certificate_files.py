@@ -99,6 +99,8 @@ def test_a_member_that_lacks_one_certificate_holds_the_vip_only_without_a_better
     wait_until(lambda: cluster["n1"].holder() == "n1", 30, "the move to the last member", every=0.2)
 
     pki.replace(cluster.file("n2", "certs/pay.pem"), pay.chain_pem + shop.key_pem, 0o600)
+    for last_good in list(cluster.file("n2", "state/certificates").iterdir()):
+        last_good.unlink()
     shop.write(cluster.file("n1", "certs/shop.pem"))
     cluster["n2"].start()
     wait_until(lambda: "lacks the certificate of certs/pay.pem" in str(cluster["n2"].query("vips")), 30, "the requirement", every=0.2)
