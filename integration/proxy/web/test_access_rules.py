@@ -44,7 +44,7 @@ listeners:
     bind: ["*:84"]
     routes:
       - {match: {path: /index.php}, pool: app, exempt: yes}
-      - {match: {path_regex: "[.]php$"}, respond: {status: 403}}
+      - {match: {path_regex: "[.]php$$"}, respond: {status: 403}}
       - {match: {path_regex: "^/[A-Z]"}, respond: {status: 404}}
     pool: app
   gate: {bind: ["*:83"], routes: [{match: {not: {source: OFFICE/32}}, respond: {status: 403}}], pool: app}
