@@ -1,4 +1,4 @@
-"""The README begins with what a user needs, and each of its measured figures is the one on the performance page."""
+"""The README begins with what a user needs, and each of its measured figures is the one in the manual."""
 
 import re
 
@@ -7,8 +7,8 @@ import pytest
 from support import ROOT
 
 README = (ROOT / "README.md").read_text()
-PERFORMANCE = (ROOT / "docs/reference/performance.md").read_text()
-# Each claim has its words in the README and on the performance page. A name in braces stands for the same number in both.
+MEASURED = "\n".join((ROOT / "docs" / page).read_text() for page in ("reference/performance.md", "internals/test-runner.md"))
+# Each claim has its words in the README and on one of those pages. A name in braces stands for the same number in both.
 CLAIMS = {
     "default failover": ("a pulled cable costs clients {a} ms", "a cable pull or a silent switch costs clients {a} ms"),
     "faults": ("through {a} of {b} injected faults",
@@ -46,9 +46,9 @@ def figures(words, page):
 
 
 @pytest.mark.parametrize("claim", CLAIMS)
-def test_a_figure_is_that_of_the_performance_page(claim):
+def test_a_figure_is_that_of_the_manual(claim):
     quoted, measured = CLAIMS[claim]
-    assert figures(quoted, README) == figures(measured, PERFORMANCE)
+    assert figures(quoted, README) == figures(measured, MEASURED)
 
 
 def test_every_measurement_is_compared():
