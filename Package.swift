@@ -81,7 +81,10 @@ func module(
 
 func program(_ name: String, _ dependencies: [Target.Dependency], linking options: [String] = []) -> Target {
   // The static runtime has the linker export every symbol, and so keep code that nothing calls: megabytes in the package.
-  let flags = (["--no-export-dynamic"] + options).flatMap { ["-Xlinker", $0] }
+  let unexported = ["--no-export-dynamic"]
+  // Nothing asks for the name of a Unicode character. Without this function, the linker drops the table of half a megabyte.
+  let nameless = ["--wrap=_swift_stdlib_getScalarName", "--defsym=__wrap__swift_stdlib_getScalarName=0"]
+  let flags = (unexported + nameless + options).flatMap { ["-Xlinker", $0] }
   let lean = LinkerSetting.unsafeFlags(flags, .when(configuration: .release))
   return .executableTarget(name: name, dependencies: dependencies, swiftSettings: swift, linkerSettings: [lean])
 }
