@@ -12,6 +12,7 @@ from support import ROOT
 
 PAGES = {str(path.relative_to(ROOT)): path.read_text() for path in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])}
 FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
+RECORD = re.compile(r"docs/internals/decisions/(?!README)(.+)")
 CLUSTER = {"name": "a", "interface": "eth0", "key": "file:cluster.key", "members": "{n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}"}
 
 
@@ -86,11 +87,17 @@ def test_make_targets_exist():
 
 
 def test_the_index_lists_every_page():
-    pages = [page for page in PAGES if page.startswith("docs/") and not page.startswith("docs/internals/decisions/")]
+    pages = [page for page in PAGES if page.startswith("docs/") and not RECORD.fullmatch(page)]
     assert len(pages) > 40
     index = "docs/README.md"
     assert f"({index})" in PAGES["README.md"]
     assert [page for page in pages if page != index and f"({page.removeprefix('docs/')})" not in PAGES[index]] == []
+
+
+def test_the_index_of_decisions_lists_every_record():
+    records = [match[1] for match in map(RECORD.fullmatch, PAGES) if match]
+    assert records
+    assert [record for record in records if f"]({record})" not in PAGES["docs/internals/decisions/README.md"]] == []
 
 
 def test_the_program_has_the_messages_that_troubleshooting_quotes():
