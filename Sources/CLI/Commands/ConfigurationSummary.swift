@@ -177,10 +177,13 @@ package enum ConfigurationSummary {
       case .run: "promote hook \(service.programs?.promote ?? "")"
       }
     let ports = service.ports.map(String.init).joined(separator: ", ")
+    let isStrictByDefault: Bool = service.postgresql.strict == nil && service.keepsReplica(of: databases)
+    let alone: String = service.kind == .postgresql ? " (with `strict: no`, the leader continues alone)" : ""
     return "service \(service.name): \(what)"
       + (ports.isEmpty ? "" : ", port\(service.ports.count == 1 ? "" : "s") \(ports) on the leader only")
       + ", lease \(Quantities.text(service.lease))"
       + (service.isAutomatic ? "" : ", manual failover with afloat move \(service.name) NODE")
+      + (isStrictByDefault ? "; commits wait while all replicas are broken\(alone)" : "")
   }
 
   private static func words(_ failback: Failback) -> String {

@@ -7,8 +7,8 @@ package struct DatabaseOptions: Hashable, Sendable {
   package static let maximumLineCount = 64
   package static let maximumLineLength = 256
 
-  /// Commits wait rather than go on with one copy.
-  package var strict = false
+  /// Commits wait rather than go on with one copy. Nil: see `ServiceConfiguration.keepsReplica`.
+  package var strict: Bool?
   /// `name=value`, sorted.
   package var settings: [String] = []
   /// Lines for the top of pg_hba.conf, and for its end.
@@ -42,5 +42,12 @@ extension ServiceConfiguration {
   /// How many replicas acknowledge each write, where `databases` members have the data.
   package func synchronousCount(of databases: Int) -> Int {
     synchronous ?? (databases - postgresql.neverPromoted.count) / 2
+  }
+
+  /// Whether a leader keeps its last synchronous replica, and so lets commits wait for it.
+  /// With only two possible leaders, that would turn the failure of either into an outage.
+  package func keepsReplica(of databases: Int) -> Bool {
+    postgresql.strict
+      ?? (hasCopies && databases - postgresql.neverPromoted.count >= 3 && synchronousCount(of: databases) > 0)
   }
 }

@@ -33,7 +33,7 @@ extension Reader {
 
   func databaseOptions(_ fields: Fields, _ cluster: Configuration.Cluster?) -> DatabaseOptions {
     var options = DatabaseOptions()
-    options.strict = flag(fields["strict"]) ?? false
+    options.strict = flag(fields["strict"])
     options.settings = fields["settings"].flatMap(databaseSettings) ?? []
     options.hba = fields["hba"].flatMap(accessRules) ?? []
     options.hbaLast = fields["hba_last"].flatMap(accessRules)

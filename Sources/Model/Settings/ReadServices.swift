@@ -149,7 +149,7 @@ extension Reader {
     guard let fields = self.fields(field, keys, shape: shape) else { return }
     service.postgresql = databaseOptions(fields, cluster)
     defer {
-      if let strict = fields["strict"], service.postgresql.strict,
+      if let strict = fields["strict"], service.postgresql.strict == true,
         service.synchronousCount(of: cluster?.leaders.count ?? 2) == 0
       {
         add(

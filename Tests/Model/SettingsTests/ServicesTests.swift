@@ -44,10 +44,19 @@ private func file(_ services: String, vip: String = "", members: String = member
       """
     let configuration = try parse(file("db: {kind: postgresql, vip: db, postgresql: {\(options)}}\n\(pools)"))
     let read = configuration.services[0].postgresql
-    #expect(read.strict && read.settings == ["log_line_prefix=%m 'x'", "max_connections=300"] && read.hba.count == 1)
+    #expect(read.strict == true && read.hba.count == 1)
+    #expect(read.settings == ["log_line_prefix=%m 'x'", "max_connections=300"])
     #expect(read.neverPromoted.map(\.text) == ["n3"] && configuration.services[0].synchronousCount(of: 3) == 1)
     #expect(configuration.pools[0].servers.map(\.endpoint.description) == ["192.0.2.100:5432"])
     #expect(configuration.pools[1].servers.map(\.name) == ["n1", "n2", "n3"])
+  }
+
+  @Test(arguments: [
+    ("synchronous: 1", true), ("synchronous: 0", false), ("strict: no", false), ("members: {n3: {promote: no}}", false),
+    ("strict: yes, members: {n3: {promote: no}}", true),
+  ]) func threePossibleLeadersKeepAReplicaByDefault(_ option: String, _ keeps: Bool) throws {
+    let configuration = try parse(file("db: {kind: postgresql, vip: db, postgresql: {\(option)}}"))
+    #expect(configuration.services[0].keepsReplica(of: 3) == keeps)
   }
 
   @Test(arguments: [

@@ -298,6 +298,6 @@ package struct Candidacy: Hashable, Sendable {
     of record: ServiceRecord, _ me: NodeName, _ history: History, _ setup: ServiceSetup
   ) -> ServiceRecord {
     let reachable = record.copies.count { $0 != me && copies[$0]?.history?.isPrefix(of: history) ?? false }
-    return record.successor(term, history, isAlone: reachable < record.acknowledgements && !setup.isStrict)
+    return record.successor(term, history, isAlone: reachable < record.acknowledgements && !setup.keepsReplica)
   }
 }

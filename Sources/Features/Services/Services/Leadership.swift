@@ -23,6 +23,8 @@ package struct Leadership: Hashable, Sendable {
   private(set) var openingMark: UInt64?
   package internal(set) var isOpen = false
   var handover: Handover?
+  /// An operator has accepted that commits rest on this disk alone.
+  var mayContinueAlone: Bool = false
   /// The leader's position at the last look: a copy that has reached it by now keeps up.
   private var lastEnd = UInt64.max
   /// During a change, checks come faster than another site can respond. So `lastEnd` stands still until then.
@@ -183,7 +185,7 @@ package struct Leadership: Hashable, Sendable {
     if reachable.count(where: { report.flushed[$0].map { $0 >= lastEnd } ?? false }) >= max(1, setup.synchronous) {
       copies = reachable
     }
-    if setup.isStrict, copies.count == 1 { return record }
+    if setup.keepsReplica, copies.count == 1, setup.isStrict || !mayContinueAlone { return record }
     return record.with(copies: copies, acknowledgements: min(setup.synchronous, copies.count - 1))
   }
 

@@ -321,6 +321,7 @@ package struct ServiceNode: Sendable {
   mutating func adopt(chosen record: StampedRecord) {
     if record.record.term != chosen?.record.term { copy.forgetComparison() }
     if record.stamp.term != chosen?.stamp.term { sites.yieldsUntil = Instant(nanoseconds: .min) }
+    if setup.keepsReplica, record.stamp.term == chosen?.stamp.term { overrides.noteChange(to: record.record) }
     chosen = record
     comparesSince = nil
     dropWatermark(voidedBy: record.record)

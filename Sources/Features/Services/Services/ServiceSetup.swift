@@ -10,7 +10,9 @@ package struct ServiceSetup: Hashable, Sendable {
   package var synchronous: Int
   /// Databases that never lead, and therefore never count as synchronous replicas.
   package var neverLeading: Set<NodeName> = []
-  /// Commits wait for a replica rather than go on with one copy.
+  /// The leader never drops its last synchronous replica by itself, so commits wait for that replica.
+  package var keepsReplica: Bool = false
+  /// `strict: yes`: a leader without a synchronous replica admits no client, even at the first start or after an accepted loss.
   package var isStrict = false
   /// A database that somebody restarted as a leader gets a new term, because its disk may be an older one.
   package var marksEachStart = false

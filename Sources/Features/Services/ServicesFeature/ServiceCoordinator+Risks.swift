@@ -90,16 +90,19 @@ extension ServiceCoordinator {
 
   private func strictRisks(without node: NodeName) -> [Risk] {
     let views: ServiceViews = views
-    return plan.services.filter(\.postgresql.strict).compactMap { service in
+    let databases: Int = plan.cluster.members.count { $0.role == .voter }
+    return plan.services.filter { $0.keepsReplica(of: databases) }.compactMap { service in
       let healthy: [NodeName] = views.byNode.keys.filter {
         views[$0, service.name]?.isFit == true && !service.postgresql.neverPromoted.contains($0)
       }
       guard healthy.contains(node), healthy.count(where: { $0 != node && intents.drains[$0] == nil }) < 2 else {
         return nil
       }
+      let mode: String = service.postgresql.strict == true ? "has `strict: yes`" : "is strict by default"
+      let setting: String = service.kind == .postgresql ? ", or set `strict: no` to allow unreplicated writes" : ""
       return Risk(
-        .noMajority, "service \(service.name) has `strict: yes`, and would have no synchronous replica without \(node)",
-        remedy: "set `strict: no` to allow unreplicated writes", price: "commits block while \(node) is off")
+        .noMajority, "service \(service.name) \(mode), and would have no synchronous replica without \(node)",
+        remedy: "bring another replica back first\(setting)", price: "commits block while \(node) is off")
     }
   }
 

@@ -115,6 +115,12 @@ struct ServiceRoutes: AgentPart {
     }
     let views = self.views
     let hasLoss = views.loss(in: service.name) != nil || !views.ownWrites(in: service.name).isEmpty
+    if request.acceptLoss == true, views.waitsForReplicas(node, in: service.name), !hasLoss {
+      guard service.postgresql.strict == true else { return node }
+      throw Refusal(
+        .conflict, "\(service.name) has `strict: yes`, so \(node) never commits alone",
+        advice: "repair a replica, or set `strict: no`")
+    }
     if let leader = views.leader(of: service.name), !hasLoss {
       throw Refusal(
         .conflict,

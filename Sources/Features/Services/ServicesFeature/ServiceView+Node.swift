@@ -29,6 +29,9 @@ extension ServiceView {
     if node.evidence.isRolledBack { shortage = Shortage.restored.words }
     if phase == .promoting, role == .leader, report?.flushed.count ?? 0 < record?.acknowledgements ?? 0 {
       shortage = "it is waiting for a synchronous replica"
+      if node.setup.keepsReplica, !node.setup.isStrict {
+        shortage? += " (to continue without one, run afloat resume \(name) --from \(node.me) --accept-loss)"
+      }
     }
     if node.waitsForReplica { shortage = "it is waiting for a synchronous replica, which strict mode requires" }
     // A running replica that is not healthy needs its own fix, whatever else has failed.

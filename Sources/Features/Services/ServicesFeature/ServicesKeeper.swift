@@ -292,7 +292,8 @@ package final class ServicesKeeper: Sendable {
     var setup = ServiceSetup(
       voters: lists, databases: databases, synchronous: service.synchronousCount(of: databases.count))
     setup.neverLeading = Set(service.postgresql.neverPromoted)
-    setup.isStrict = service.postgresql.strict
+    setup.keepsReplica = service.keepsReplica(of: databases.count)
+    setup.isStrict = service.postgresql.strict == true
     setup.marksEachStart = service.kind.traits.marksEachStart
     setup.isAutomatic = service.isAutomatic
     setup.spansSites = members.contains { $0.site != nil }

@@ -106,7 +106,7 @@ extension ServiceSimulation {
     stopAgent(node, until: now + 5_000_000_000)
     hosts[node].database?.stop()
     // In strict mode a leader admits no client without a replica.
-    var isLed: Bool { hosts.contains { $0.isGateOpen || service.isStrict && $0.database?.role == .leader } }
+    var isLed: Bool { hosts.contains { $0.isGateOpen || service.keepsReplica && $0.database?.role == .leader } }
     for _ in 0..<40 where !isLed { go(for: 100_000_000) }
     if !isLed { fail("no node takes over after the resume") }
   }

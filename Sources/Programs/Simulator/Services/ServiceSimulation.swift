@@ -171,6 +171,8 @@ package struct ServiceSimulation {
       service.synchronous = min(service.synchronous, databases - 2)
     }
     service.isStrict = setup.seed % 5 == 0 && service.synchronous > 0
+    let isOfThree: Bool = databases - service.neverLeading.count >= 3 && service.synchronous > 0
+    service.keepsReplica = service.isStrict || isOfThree && setup.seed % 5 >= 3
     cut = Array(repeating: 0, count: names.count)
     totals.histories = 1
     // At most one of them has been in use.

@@ -53,7 +53,7 @@ import Testing
   func `keeps a replica from leading at once if another server has acknowledged in its name`(isStrict: Bool) throws {
     let (pair, marks): ([NodeName], String) = (["n1", "n2"].map(node), "1.n1@0 5.n1@100")
     var setup: ServiceSetup = ServiceSetup(voters: VoterLists(Self.all), databases: pair)
-    setup.isStrict = isStrict
+    (setup.isStrict, setup.keepsReplica) = (isStrict, isStrict)
     let two: StampedRecord = StampedRecord(Stamp(term("5.n1")), record.with(copies: pair, acknowledgements: 1))
     var stage: Stage = Stage("n1", setup, voter: RecordVoter(promised: term("5.n1"), accepted: two))
     var report: CopyReport = CopyReport(role: .leader, history: history(marks, end: 200), flushed: [node("n2"): 200])
@@ -86,7 +86,7 @@ import Testing
   func `does not wait for a drained replica that has disconnected`(isDrained: Bool, isStrict: Bool) {
     let pair = ["n1", "n2"].map(node)
     var setup = ServiceSetup(voters: VoterLists(Self.all), databases: pair)
-    setup.isStrict = isStrict
+    (setup.isStrict, setup.keepsReplica) = (isStrict, isStrict)
     let two = StampedRecord(Stamp(term("5.n1")), record.with(copies: pair, acknowledgements: 1))
     var stage = Stage("n1", setup, voter: RecordVoter(promised: term("5.n1"), accepted: two))
     var report = CopyReport(role: .leader, history: history("1.n1@0 5.n1@100", end: 200), flushed: [node("n2"): 200])

@@ -38,7 +38,9 @@ extension ServiceSurvey {
       add(.serviceDataLost, message, nodes: [node.text])
     }
     guard let leader = serviceViews.leader(of: name) else { return found }
-    add(.serviceCommitsBlocked, stalledCommits(service), nodes: [leader.text])
+    add(
+      .serviceCommitsBlocked, stalledCommits(service), remedy: remedyForStalledCommits(of: configured, on: leader),
+      nodes: [leader.text])
     let leadersTime: Int64 = sources.now.unixNanoseconds + (sources.clocksAhead[leader]?.nanoseconds ?? 0)
     // The replicas' probes from before the leader's start are replaced within seconds.
     if let since = serviceViews[leader, name]?.sinceUnixNanoseconds,
@@ -118,6 +120,14 @@ extension ServiceSurvey {
     else { return nil }
     let missing = view.copies.filter { $0 != leader && connected[$0.text] == nil }.map(\.text).joined(separator: ", ")
     return "service \(service.name): commits are blocked, waiting for a synchronous replica (not connected: \(missing))"
+  }
+
+  private func remedyForStalledCommits(of service: ServiceConfiguration, on leader: NodeName) -> String? {
+    guard service.keepsReplica(of: sources.configuration.cluster?.leaders.count ?? 0) else { return nil }
+    let step: String =
+      service.postgresql.strict == true
+      ? "set `strict: no`" : "run afloat resume \(service.name) --from \(leader) --accept-loss"
+    return "repair a replica; to commit on \(leader) alone, \(step)"
   }
 
   private func copies(of service: APIService, _ configured: ServiceConfiguration)

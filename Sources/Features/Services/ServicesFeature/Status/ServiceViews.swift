@@ -59,6 +59,12 @@ package struct ServiceViews: Equatable, Sendable {
     }
   }
 
+  /// Whether `node` leads, and none of its synchronous replicas is connected.
+  func waitsForReplicas(_ node: NodeName, in service: String) -> Bool {
+    guard leader(of: service) == node, let view: ServiceView = self[node, service] else { return false }
+    return view.acknowledgements > 0 && view.copies.allSatisfy { view.connected?[$0.text] == nil }
+  }
+
   /// The leader of a service, also while it admits no client for lack of a replica.
   func primary(of service: String) -> NodeName? {
     leader(of: service) ?? node(in: .promoting, service).flatMap { self[$0, service]?.role == .leader ? $0 : nil }
