@@ -65,6 +65,7 @@ package enum Recovery {
     return
       "\(rest) \(voters.count == 1 ? "is the only voter" : "are the only voters") for now: start the agent, then replace "
       + "\(list(gone)) (afloat invite --member), or run afloat members remove NAME\n"
+      + "a service with replicas gets no leader until you run afloat resume SERVICE --from NODE --accept-loss\n"
   }
 
   private static func survivors(of offline: OfflineVoters, lost: [String]) throws(CommandFailure) -> [NodeName] {

@@ -37,12 +37,16 @@ package enum Shortage: Hashable, Sendable {
   case positions([NodeName])
   /// The data here is older than writes that were acknowledged.
   case restored
+  /// The leader's machine has restarted, and none of these synchronous replicas has confirmed its data.
+  case unconfirmed([NodeName])
+  /// The record is from before `afloat recover`.
+  case recovered
 
   /// The candidate may lack acknowledged writes, and waiting does not change that.
   package var isStale: Bool {
     switch self {
-    case .notCounted, .onlyLeader, .behind, .restored: true
-    case .votes, .unfit, .copies, .choice, .removal, .ending, .positions: false
+    case .notCounted, .onlyLeader, .behind, .restored, .recovered: true
+    case .votes, .unfit, .copies, .choice, .removal, .ending, .positions, .unconfirmed: false
     }
   }
 
@@ -64,6 +68,9 @@ package enum Shortage: Hashable, Sendable {
     case .ending(let node): "it is waiting for the service to stop on \(node)"
     case .positions(let nodes): "it is waiting for the replication position of \(list(nodes))"
     case .restored: "its data lacks acknowledged writes"
+    case .unconfirmed(let nodes):
+      "its machine has restarted, so a synchronous replica (\(list(nodes))) must confirm that its data is complete"
+    case .recovered: "after afloat recover, no member can prove that its data is complete"
     }
   }
 }
@@ -104,7 +111,7 @@ package struct Candidacy: Hashable, Sendable {
   /// A record that an older release has stored lacks the newer fields.
   var newestVote: StampedRecord? {
     func rank(_ one: StampedRecord) -> (Stamp, Int) {
-      (one.stamp, [one.record.leadsSince, one.record.firstTerm].count { $0 != nil })
+      (one.stamp, [one.record.leadsSince, one.record.firstTerm].count { $0 != nil } + (one.record.era == nil ? 0 : 1))
     }
     return votes.values.compactMap(\.self).max { rank($0) < rank($1) }
   }
@@ -124,8 +131,12 @@ package struct Candidacy: Hashable, Sendable {
     guard setup.voters.isQuorum(votes.keys) else { return .wait(.votes) }
     guard let record = record(setup.voters) else { return firstStart(me, setup, chosen) }
     if let removers = undecidedRemoval(setup.voters) { return .wait(.removal(removers)) }
+    if record.predatesRecovery(of: setup.voters), !faults.contains(.trustsRecoveredRecord) { return .wait(.recovered) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
-    if own.leads(record.term), knowsProcess || !setup.marksEachStart || !own.isFit,
+    let isTrusted: Bool =
+      !record.needsConfirmation(afterBoot: setup.boot) || knowsProcess && setup.marksEachStart
+      || isConfirmed(own, record, faults)
+    if own.leads(record.term), isTrusted, knowsProcess || !setup.marksEachStart || !own.isFit,
       reachesWatermarks(own, record, since: knowsProcess ? record.term : nil, faults)
     {
       return .resume(record)
@@ -143,6 +154,7 @@ package struct Candidacy: Hashable, Sendable {
     if record.leader == me, isWhole(own, record, faults) {
       let awaited = faults.contains(.skipsComparison) ? [] : awaitedPositions(me, setup, waited)
       guard awaited.isEmpty else { return .wait(.positions(awaited)) }
+      guard isTrusted else { return .wait(.unconfirmed(record.commitRule.copies)) }
       // The same copies count; those that stay away are left out later.
       var next = record.successor(term, history)
       next.leadsSince = record.leadsSince ?? record.term
@@ -210,6 +222,17 @@ package struct Candidacy: Hashable, Sendable {
         guard node != record.leader, leader.role != .leader || !copy.isStreaming else { return false }
         return copy.isAhead
           || position(of: node)?.hasEntries(since: record.leadsSince ?? record.term, missingFrom: history) ?? false
+      }
+  }
+
+  /// A synchronous replica has been compared with the registered leader, and no replica has more.
+  private func isConfirmed(_ leader: CopyReport, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
+    if faults.contains(.trustsRebootedLeader) { return true }
+    return isWhole(leader, record, faults)
+      && record.commitRule.copies.contains { node in
+        // A paused replica reports no position, but it compares the data before it streams.
+        leader.role == .leader && copies[node]?.isStreaming == true
+          || position(of: node).flatMap(record.reach) != nil && !wasRestored(node, record, faults)
       }
   }
 

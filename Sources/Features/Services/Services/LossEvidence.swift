@@ -9,9 +9,11 @@ package struct LossEvidence {
   private let watermark: Watermark?
   private let copy: LocalCopy
   private let isServing: Bool
+  private let setup: ServiceSetup
 
   init(of node: ServiceNode) {
     (me, voter, chosen, watermark, copy) = (node.me, node.voter, node.chosen, node.watermark, node.copy)
+    setup = node.setup
     isServing = if case .leading(let leadership) = node.phase { leadership.isOpen } else { false }
   }
 
@@ -60,6 +62,14 @@ package struct LossEvidence {
     if copy.report?.isRolledBack == true { return true }
     guard let watermark, record.honours(watermark) else { return history.identity != record.history.identity }
     return !history.contains(watermark)
+  }
+
+  /// The reason why this node cannot prove its data. Unlike a candidate's shortage, it also holds between two candidacies.
+  package var missingProof: Shortage? {
+    guard !setup.stopsWithLease, let record: ServiceRecord = voter.record else { return nil }
+    if record.predatesRecovery(of: setup.voters) { return .recovered }
+    guard record.leader == me, record.needsConfirmation(afterBoot: setup.boot) else { return nil }
+    return .unconfirmed(record.commitRule.copies)
   }
 
   /// This replica has acknowledged writes that it no longer has.

@@ -246,7 +246,8 @@ package struct ServiceNode: Sendable {
     case .resume(let record):
       lead(
         Leadership(
-          StampedRecord(Stamp(candidacy.term), record), isPromoted: true, openAt: hasServed(record) ? 0 : nil), now)
+          StampedRecord(Stamp(candidacy.term), record.registered(under: setup)), isPromoted: true,
+          openAt: hasServed(record) ? 0 : nil), now)
     case .promote(let record):
       guard overrides.allowPromotion(to: record, candidacy, setup.voters) else {
         // The node of `resume --from` needs the lease.
@@ -267,7 +268,7 @@ package struct ServiceNode: Sendable {
       if candidacy.newest?.leader != me { sites.isMakeshift = placedAfter == nil && !overrides.namesThisNode }
       if transfer?.after != candidacy.newest?.term { transfer = nil }
       if record.lossAccepted == record.term { standbys.forgetObjections() }
-      lead(Leadership(StampedRecord(Stamp(candidacy.term), record), isPromoted: false), now)
+      lead(Leadership(StampedRecord(Stamp(candidacy.term), record.registered(under: setup)), isPromoted: false), now)
     }
   }
 

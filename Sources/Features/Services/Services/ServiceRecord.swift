@@ -21,6 +21,10 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   package var lossAccepted: Term?
   /// The term of the service's last first start. Earlier terms belong to a retired record. Nil in records of older releases.
   package var firstTerm: Term?
+  /// `VoterLists.era` when the leader registered. Nil in records of older releases.
+  package var era: UInt32?
+  /// `ServiceSetup.boot` of the leader when it registered. Nil in records of older releases.
+  package var boot: String?
 
   package init(
     leader: NodeName, term: Term, history: History, copies: [NodeName], acknowledgements: Int, secret: String = ""
@@ -43,8 +47,22 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
     var next = ServiceRecord(
       leader: leader, term: term, history: history, copies: copies, acknowledgements: acknowledgements, secret: secret)
     (next.leadsSince, next.lossAccepted, next.firstTerm) = (leadsSince, lossAccepted, firstTerm)
+    (next.era, next.boot) = (era, boot)
     return next
   }
+
+  /// The record as a leader with this setup registers it.
+  func registered(under setup: ServiceSetup) -> ServiceRecord {
+    var next: ServiceRecord = self
+    (next.era, next.boot) = (setup.voters.era, setup.boot)
+    return next
+  }
+
+  /// The lost majority may have had later records, with another leader or other synchronous replicas.
+  package func predatesRecovery(of voters: VoterLists) -> Bool { era.map { $0 < voters.era } ?? false }
+
+  /// The leader's disk may be a restored one, and its synchronous replicas could tell.
+  package func needsConfirmation(afterBoot boot: String?) -> Bool { acknowledgements > 0 && self.boot != boot }
 
   /// The record of the next promotion. With `isAlone` the new leader begins without synchronous replicas.
   func successor(_ term: Term, _ history: History, isAlone: Bool = false) -> ServiceRecord {
@@ -132,6 +150,8 @@ package struct VoterLists: Hashable, Sendable {
   /// Voters of the lists whose votes cannot be had: they have lost their disk, or have not been heard.
   package var oldMissing: Int
   package var newMissing: Int
+  /// Grows with each `afloat recover`. A quorum need not overlap one of an earlier era.
+  package var era: UInt32 = 0
 
   package init(old: [NodeName], new: [NodeName], oldMissing: Int = 0, newMissing: Int = 0) {
     self.old = old

@@ -33,6 +33,8 @@ package struct ServiceSetup: Hashable, Sendable {
   package var endsWithin = TimeSpan.seconds(6)
   /// Drawn by this node. It counts if no record has one yet.
   package var secret = ""
+  /// Names this start of the machine.
+  package var boot: String?
   /// Time between looks at a database.
   package var every = TimeSpan.seconds(1)
   /// Until a message or a hook is repeated, and between looks while a gate waits to be opened.
@@ -89,6 +91,10 @@ package struct ServiceFaults: OptionSet, Sendable {
   package static let endsPauseEarly: ServiceFaults = ServiceFaults(rawValue: 1 << 13)
   /// Promotes a node that has missed a pause.
   package static let ignoresPausedVoters: ServiceFaults = ServiceFaults(rawValue: 1 << 14)
+  /// Lets a leader lead again after a reboot, although none of its synchronous replicas has agreed.
+  package static let trustsRebootedLeader: ServiceFaults = ServiceFaults(rawValue: 1 << 24)
+  /// Elects by a record from before `afloat recover`.
+  package static let trustsRecoveredRecord: ServiceFaults = ServiceFaults(rawValue: 1 << 25)
 
   package static let all: [(name: String, fault: ServiceFaults)] = [
     ("compares-positions", .comparesPositions), ("hears-too-few", .hearsTooFew), ("resumes-deposed", .resumesDeposed),
@@ -99,5 +105,6 @@ package struct ServiceFaults: OptionSet, Sendable {
     ("overwrites-newer", .overwritesNewer), ("ends-pause-early", .endsPauseEarly),
     ("ignores-paused-voters", .ignoresPausedVoters),
     ("trusts-restored-disks", [.ignoresWatermark, .skipsComparison, .overwritesNewer]),
+    ("trusts-rebooted-leader", .trustsRebootedLeader), ("trusts-recovered-record", .trustsRecoveredRecord),
   ]
 }

@@ -71,6 +71,8 @@ package final class ServicesKeeper: Sendable {
   /// The limit of a planned move: a large database has to end in order.
   private static let moveLimit = TimeSpan.seconds(60)
 
+  private static let boot: String = Host.bootID
+
   private let state: Mutex<State>
   private let directory: String
   private let makeHooks: MakeHooks
@@ -230,8 +232,10 @@ package final class ServicesKeeper: Sendable {
     }
     let document = standing.accepted.document
     let (old, new) = (heard(document.old), heard(document.new))
-    return VoterLists(
+    var lists: VoterLists = VoterLists(
       old: old, new: new, oldMissing: document.old.count - old.count, newMissing: document.new.count - new.count)
+    lists.era = standing.accepted.ballot.era
+    return lists
   }
 
   /// Whether the voters are known, and have no majority without these members.
@@ -294,6 +298,7 @@ package final class ServicesKeeper: Sendable {
     setup.neverLeading = Set(service.postgresql.neverPromoted)
     setup.keepsReplica = service.keepsReplica(of: databases.count)
     setup.isStrict = service.postgresql.strict == true
+    setup.boot = boot
     setup.marksEachStart = service.kind.traits.marksEachStart
     setup.isAutomatic = service.isAutomatic
     setup.spansSites = members.contains { $0.site != nil }
