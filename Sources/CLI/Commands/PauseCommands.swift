@@ -38,7 +38,8 @@ struct ResumeCommand: ParsableCommand {
       the others is not touched, and they cannot join until you delete their data.
       If all nodes with every acknowledged write are lost for good, --accept-loss
       promotes another node; the others become its replicas. Also use --accept-loss after restoring a backup:
-      the restored data is kept, and the replicas are rewound.
+      the restored data is kept, and the replicas are rewound. With the leader's own name,
+      --accept-loss lets commits continue while all replicas are broken.
       Example: afloat resume db --from n1
       """)
 
@@ -59,16 +60,33 @@ struct ResumeCommand: ParsableCommand {
 
   func run() throws {
     let request = APIPauseRequest(service: service, from: from, acceptLoss: acceptLoss ? true : nil, by: Operator.name)
+    if acceptLoss, let from { try stateLoss(from: from) }
     try connection.order(Endpoints.resume, request) { [from] answer in
       if let from {
         return
           "\(answer.service) starts with the data of \(from); `afloat services \(answer.service)` shows the progress"
-          + (answer.lost.map { "; \($0)" } ?? "")
           + (answer.paused
             ? "\nthe pause ends once \(from) leads; if it does not lead within a minute, repeat this command" : "")
       }
       return answer.changed ? "\(answer.service) is resumed" : "\(answer.service) was not paused"
     }
+  }
+
+  private func stateLoss(from node: String) throws {
+    struct Question: Codable {
+      var service: String
+      var from: String
+      var acceptLoss: Bool = true
+      var check: Bool = true
+
+      enum CodingKeys: String, CodingKey {
+        case service, from, check
+        case acceptLoss = "accept_loss"
+      }
+    }
+    let endpoint: APIEndpoint<Question, Preflight> = APIEndpoint(post: Endpoints.resume.path)
+    let found: Preflight = try connection.client().ask(endpoint, Question(service: service, from: node)).value()
+    for line in found.warnings { Terminal.write("warning: \(Words.printable(line))\n", toError: connection.json) }
   }
 }
 

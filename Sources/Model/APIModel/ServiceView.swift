@@ -33,6 +33,19 @@ package struct ServiceView: Codable, Equatable, Sendable {
     package init(leader: NodeName) { self.leader = leader }
   }
 
+  /// The latest terms that wrote a replica's data. With them, the positions of two nodes can be compared.
+  package struct Lineage: Codable, Equatable, Sendable {
+    /// A hash of the data's identity.
+    package var identity: UInt64
+    /// Oldest first. An unmarked stretch has an empty term.
+    package var terms: [String]
+    package var starts: [UInt64]
+
+    package init(identity: UInt64, terms: [String], starts: [UInt64]) {
+      (self.identity, self.terms, self.starts) = (identity, terms, starts)
+    }
+  }
+
   package var name: String
   package var phase: Phase
   package var role: Role
@@ -41,6 +54,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var leader: NodeName?
   /// How far the copy here is; nil where that is not known.
   package var position: UInt64?
+  package var lineage: Lineage?
   /// It could lead.
   package var isFit: Bool
   /// Of a follower: it receives from the leader.

@@ -6,11 +6,7 @@ internal import AgentKit
 extension Preflight {
   init(_ order: APIPauseRequest, isPaused: Bool, _ sources: APISources) {
     let name = order.service
-    if let from = order.from, !isPaused {
-      self.init(
-        steps: ["\(name) starts from the data on \(from)"],
-        warnings: order.acceptLoss == true ? ["acknowledged writes that \(from) lacks will be lost"] : [])
-    } else if sources.shown.services.contains(where: { $0.name == name && $0.paused }) == isPaused {
+    if sources.shown.services.contains(where: { $0.name == name && $0.paused }) == isPaused {
       self.init(steps: ["nothing changes: \(name) is \(isPaused ? "paused already" : "not paused")"])
     } else if isPaused {
       self.init(

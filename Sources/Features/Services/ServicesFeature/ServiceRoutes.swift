@@ -62,7 +62,7 @@ struct ServiceRoutes: AgentPart {
     let wasPaused: Bool = try requests().intents.pauses[request.service] != nil
     try await waitUntilHealthy(node, request.service)
     let loss =
-      request.acceptLoss == true ? self.views.cost(of: from, in: request.service) : nil
+      request.acceptLoss == true ? self.views.cost(of: node, in: request.service) : nil
     let unreached = try await requests().chooseCopy(request)
     var answer = try await requests().resume(request, from: node, waitingUntil: deadline)
     answer.changed = wasPaused && !answer.paused
@@ -101,11 +101,15 @@ struct ServiceRoutes: AgentPart {
     -> Preflight
   {
     _ = try service(request.service)
-    if let from = request.from, !isPaused { try checkChoice(of: from, request) }
-    return Preflight(request, isPaused: isPaused, await agent.sources())
+    guard let from: String = request.from, !isPaused else {
+      return Preflight(request, isPaused: isPaused, await agent.sources())
+    }
+    let node: NodeName = try checkChoice(of: from, request)
+    return Preflight(
+      steps: ["\(request.service) starts from the data on \(node)"],
+      warnings: request.acceptLoss == true ? [views.cost(of: node, in: request.service)] : [])
   }
 
-  @discardableResult
   private func checkChoice(of from: String, _ request: APIPauseRequest) throws -> NodeName {
     let service = try service(request.service)
     let leaders = board.configuration.leaders(of: service)
@@ -126,6 +130,11 @@ struct ServiceRoutes: AgentPart {
         .conflict,
         "\(leader) leads \(service.name), so its data is authoritative (to hand over, run afloat move \(service.name) \(from))"
       )
+    }
+    if request.acceptLoss == true, let better: NodeName = views.betterChoice(than: node, among: leaders, in: service.name) {
+      throw Refusal(
+        .conflict, "\(better) has all data of \(node) and more, so this choice would lose writes without need",
+        advice: "use --from \(better); to keep the older data on purpose, run afloat pause \(service.name) first")
     }
     // The usual rules then choose among the replicas, and lose nothing.
     if let restored = views.rolledBackLeader(of: service.name), restored.text != from,

@@ -66,6 +66,7 @@ extension ServiceView {
     isRolledBack = node.evidence.isRolledBack || node.shortage == .restored || node.evidence.lacksOwnAcknowledgements
     if node.shortage?.isStale == true { isStale = true }
     isResuming = node.overrides.isResuming
+    if !node.setup.stopsWithLease { lineage = report?.history.map(Lineage.init) }
     isDelayed = report?.isDelayed
     unreplayed = report?.history.map { $0.end - $0.applied }
     if phase == .leading, let report, let end = report.history?.end {

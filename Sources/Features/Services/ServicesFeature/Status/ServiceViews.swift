@@ -101,15 +101,6 @@ package struct ServiceViews: Equatable, Sendable {
     }
   }
 
-  /// The data that goes when `chosen` counts.
-  func cost(of chosen: String, in service: String) -> String {
-    let own = NodeName(chosen).flatMap { self[$0, service] }?.position ?? 0
-    let ahead = byNode.keys.sorted().compactMap { node in
-      self[node, service]?.position.flatMap { $0 > own ? "\(node) is \($0 - own) bytes ahead" : nil }
-    }
-    return "writes that \(chosen) lacks are lost" + (ahead.isEmpty ? "" : " (\(ahead.joined(separator: ", ")))")
-  }
-
   /// Whether the member belongs into a pool of replicas now. Without a leader, a running replica still serves reads.
   package func isReplica(_ node: NodeName, as wanted: ServiceServers) -> Bool {
     guard let view = self[node, wanted.service], view.role == .follower, view.isFit || view.isStreaming else {
