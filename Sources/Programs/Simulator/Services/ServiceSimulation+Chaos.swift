@@ -175,6 +175,7 @@ extension ServiceSimulation {
     totals.acknowledged += new.count { !known.contains($0) }
     let news = Set(new).subtracting(known)
     known.formUnion(new)
+    checkSecondDisk(of: news, on: node)
     guard let newest, newest.node != node, let later = hosts[newest.node].database, hosts[newest.node].isGateOpen else {
       return
     }

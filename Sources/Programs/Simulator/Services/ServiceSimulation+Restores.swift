@@ -14,7 +14,7 @@ struct ServiceSnapshot {
 struct ServiceRestore {
   var node: Int
   var wasLeader: Bool
-  /// Acknowledged writes above the stored watermarks. Only a comparison with a replica protects them.
+  /// Acknowledged writes above the stored watermarks. A synchronous replica lacks each, so it may confirm the restored data.
   var recent: Set<Int>
   /// When each agent started.
   var bootedAt: [Int64]
@@ -48,6 +48,7 @@ extension ServiceSimulation {
       hosts[one].database?.stop()
       hosts[one].database?.partial = Int(random.below(UInt64(SimulatedDatabase.scale)))
     }
+    let confirmable: Set<Int> = node == leader ? writesOnEverySynchronousReplica(of: leader) : []
     let start = hosts[node].database?.start ?? 0
     (hosts[node].disk, hosts[node].watermark, hosts[node].database) = (
       snapshot.voter, snapshot.watermark, snapshot.database
@@ -55,11 +56,20 @@ extension ServiceSimulation {
     hosts[node].database?.stop()
     hosts[node].database?.start = start
     known.formIntersection(hosts.flatMap { $0.database?.log.map(\.number) ?? [] })
-    let recent = known.intersection(log.dropFirst(stored / SimulatedDatabase.scale).map(\.number))
+    let recent = known.intersection(log.dropFirst(stored / SimulatedDatabase.scale).map(\.number)).subtracting(
+      confirmable)
     restore = ServiceRestore(node: node, wasLeader: node == leader, recent: recent, bootedAt: bootedAt)
     go(for: 6_000_000_000)
     chooseAsOperator()
     rest()
+  }
+
+  /// One of these replicas must agree before the leader leads again. The voters may hold different steps of the record.
+  private func writesOnEverySynchronousReplica(of leader: Int) -> Set<Int> {
+    let records: [ServiceRecord] = hosts.compactMap { $0.disk.accepted?.record }
+    guard records.allSatisfy({ $0.leader == hosts[leader].name && $0.acknowledgements > 0 }) else { return [] }
+    return hosts.filter { host in records.contains { $0.copies.contains(host.name) } }
+      .reduce(known) { $0.intersection($1.database?.log.map(\.number) ?? []) }
   }
 
   /// The operator steps in only where the status asks for it.

@@ -24,6 +24,8 @@ package enum ServiceWorldFault: String, CaseIterable, Sendable {
   case reconnectsUncompared = "reconnects-uncompared"
   /// A replica that ran as a primary credits its own entries to the last leader's term.
   case creditsHandWrites = "credits-hand-writes"
+  /// A leader drops its last synchronous replica, although the service is strict.
+  case continuesAlone = "continues-alone"
 }
 
 package struct ServiceSimulationSetup: Sendable {
@@ -46,6 +48,7 @@ package struct ServiceTotals: Hashable, Sendable {
   package var changes = 0
   package var crashes = 0
   package var restores = 0
+  package var recoveries: Int = 0
   package var removals = 0
   package var questions = 0
   package var startsByHand: Int = 0
@@ -65,6 +68,7 @@ package struct ServiceTotals: Hashable, Sendable {
     changes += other.changes
     crashes += other.crashes
     restores += other.restores
+    recoveries += other.recoveries
     removals += other.removals
     questions += other.questions
     startsByHand += other.startsByHand
@@ -76,7 +80,7 @@ package struct ServiceTotals: Hashable, Sendable {
     "histories \(histories): writes \(writes), acknowledged \(acknowledged), promotions \(promotions), gates opened "
       + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes), restores \(restores), "
       + "removals \(removals), starts by hand \(startsByHand), questions about work by hand \(questions), "
-      + "resumes \(resumes), kept pauses \(keptPauses)"
+      + "resumes \(resumes), kept pauses \(keptPauses), recoveries \(recoveries)"
   }
 }
 
@@ -117,6 +121,8 @@ struct ServiceHost {
   var hasLease = false
   /// Counts starts of the agent, so that answers to an earlier one are dropped.
   var run = 0
+  /// Counts starts of the machine: an agent that starts beside a stopped database has been through one.
+  var boot: Int = 0
   var generation = 0
 }
 
@@ -137,6 +143,8 @@ package struct ServiceSimulation {
   var known: Set<Int> = []
   /// The newest term under which a gate was opened, and where.
   var newest: (term: Term, node: Int)?
+  /// The service has had all its replicas once.
+  var hasRested: Bool = false
   var restore: ServiceRestore?
   /// Numbers of entries that some disk must keep until an operator gives them up.
   var stranded: Set<Int> = []
@@ -193,6 +201,7 @@ package struct ServiceSimulation {
 
   private mutating func run() {
     rest()
+    hasRested = true
     for _ in 1..<setup.rounds where violation == nil {
       isHealed = false
       note("--- chaos")
@@ -203,6 +212,7 @@ package struct ServiceSimulation {
     if service.failback == nil { restoreAfterPowerCut() }
     workByHand()
     resumeAfterRestore()
+    if service.failback != nil { recoverFromLostMajority() }
   }
 
   mutating func heal() {
@@ -281,6 +291,7 @@ package struct ServiceSimulation {
 
   mutating func start(_ node: Int) {
     hosts[node].run += 1
+    if hosts[node].database?.role == .stopped { hosts[node].boot += 1 }
     var disk = hosts[node].disk
     switch setup.worldFault {
     case .forgetsPromises: disk = RecordVoter(accepted: disk.accepted)
@@ -290,8 +301,8 @@ package struct ServiceSimulation {
     // A watermark would turn the loss after a dump into a service without a leader.
     let faults = setup.faults.union(setup.worldFault == .marksInDumps ? .ignoresWatermark : [])
     hosts[node].service = ServiceNode(
-      hosts[node].name, service, voter: disk, watermark: hosts[node].watermark, isPaused: hosts[node].pause.isPaused,
-      faults: faults)
+      hosts[node].name, serviceSetup(of: node), voter: disk, watermark: hosts[node].watermark,
+      isPaused: hosts[node].pause.isPaused, faults: faults)
     hosts[node].stands = false
     note("n\(node + 1) starts")
     tell(node, .tick)
