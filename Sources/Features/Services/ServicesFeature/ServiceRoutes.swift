@@ -131,7 +131,9 @@ struct ServiceRoutes: AgentPart {
         "\(leader) leads \(service.name), so its data is authoritative (to hand over, run afloat move \(service.name) \(from))"
       )
     }
-    if request.acceptLoss == true, let better: NodeName = views.betterChoice(than: node, among: leaders, in: service.name) {
+    if request.acceptLoss == true,
+      let better: NodeName = views.betterChoice(than: node, among: leaders, in: service.name)
+    {
       throw Refusal(
         .conflict, "\(better) has all data of \(node) and more, so this choice would lose writes without need",
         advice: "use --from \(better); to keep the older data on purpose, run afloat pause \(service.name) first")
