@@ -272,8 +272,8 @@ let targets: [[Target]] = [
       tests(
         "ServicesFeatureTests",
         [
-          "API", "APIModel", "AgentKit", "Control", "Kernel", "Primitives", "Quorum", "Services", "ServicesFeature",
-          "Settings",
+          "API", "APIModel", "AgentKit", "Control", "Intents", "Kernel", "Primitives", "Quorum", "Services",
+          "ServicesFeature", "Settings",
         ]),
       tests("ServicesTests", ["Services", "Primitives"]),
       tests("PostgreSQLTests", ["DebianPostgreSQL", "PostgreSQL", "Services", "Primitives"]),

@@ -35,4 +35,4 @@ listeners:
 
 pools:
   writes: {servers: {service: db, role: leader}}
-  reads: {servers: {service: db, role: replica, max_lag: 16MiB}, when_all_down: {pool: writes}}
+  reads: {servers: {service: db, role: replica, max_lag: 16MiB}, on_down: reset, when_all_down: {pool: writes}}

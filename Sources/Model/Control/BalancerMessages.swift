@@ -136,6 +136,8 @@ package struct ServerOrder: Codable, Equatable, Sendable {
   package var weight: Int?
   /// True: its agent is unreachable, so it gets no clients whatever its checks say.
   package var isSilent: Bool?
+  /// True: it is a replica that stays beyond its pool's `max_lag`, so its sessions end as if it were down.
+  package var isStale: Bool?
   /// True: an operator has set its state although the file has it start in maintenance.
   package var overridesFile: Bool?
 

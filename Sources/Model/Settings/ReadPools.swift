@@ -70,6 +70,11 @@ extension Reader {
     pool.reuse = choice(fields["reuse"], ["safe": PoolConfiguration.Reuse.safe, "never": .never]) ?? pool.reuse
     let endings: KeyValuePairs<String, PoolConfiguration.Ending> = ["finish": .finish, "reset": .reset]
     pool.onDown = choice(fields["on_down"], endings) ?? (ofService == nil ? pool.onDown : .reset)
+    if fields["on_down"] == nil, ofService?.maxLag != nil {
+      remarks.append(
+        "pool \(name): a replica that stays beyond `max_lag` loses its sessions "
+          + "(confirm that with `on_down: reset`, or keep the sessions with `on_down: finish`)")
+    }
     pool.onFailback = choice(fields["on_failback"], endings) ?? pool.onFailback
     if fields["on_failback"] == nil, pool.servers.contains(where: \.isBackup) { references.unsetFailbacks.insert(name) }
     let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]

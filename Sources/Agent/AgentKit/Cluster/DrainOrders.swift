@@ -76,9 +76,11 @@ package enum DrainOrders {
     }
     return (given + added).map { order in
       var order = order
-      switch excluded[ServerName(pool: order.pool, server: order.server)] {
-      case .dead: order.isSilent = true
-      case .outOfRole: if order.administration == .ready { order.administration = .maint }
+      let exclusion: RoleExclusion? = excluded[ServerName(pool: order.pool, server: order.server)]
+      if case .stale = exclusion { order.isStale = true }
+      switch exclusion {
+      case .dead, .stale(isDead: true): order.isSilent = true
+      case .outOfRole, .stale(isDead: false): if order.administration == .ready { order.administration = .maint }
       case nil: break
       }
       return order

@@ -100,7 +100,11 @@ package protocol FlowCounting: Sendable {
   var counts: DirectFigures { get }
 }
 
-package enum RoleExclusion: Sendable { case outOfRole, dead }
+package enum RoleExclusion: Equatable, Sendable {
+  case outOfRole, dead
+  /// A replica that stays beyond its pool's `max_lag` also loses its sessions.
+  case stale(isDead: Bool)
+}
 
 /// Afloat's own name servers, as the place for the TXT values of ACME challenges.
 package protocol ChallengeHosting: Sendable {

@@ -20,6 +20,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     var leaders: [String: NodeName] = [:]
     /// By service: the nodes that have reported writes which the leader lacks. They may be switched off before their removal.
     var ahead: [String: Set<NodeName>] = [:]
+    var lags: ReplicaLags = ReplicaLags()
   }
 
   /// A report lists the extensions of only so many services, so that it fits a frame of the channel.
@@ -64,7 +65,10 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       return view
     }
     let now = Clock.monotonic
-    return ServiceViews(byNode, leaderless: seen.withLock { $0.leaderlessSince }.mapValues { now - $0 })
+    var all: ServiceViews = ServiceViews(
+      byNode, leaderless: seen.withLock { $0.leaderlessSince }.mapValues { now - $0 })
+    all.recentLags = seen.withLock { $0.lags.recent(now: now) }
+    return all
   }
 
   func leaderlessSince(_ service: String) -> Instant? { seen.withLock { $0.leaderlessSince[service] } }
@@ -140,6 +144,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let views = views
     leaveIfUnreachable(views, step.now)
     noteLeaders(views, step.now)
+    let (names, pools): ([String], [PoolConfiguration]) = (plan.services.map(\.name), plan.balancer?.pools ?? [])
+    seen.withLock { $0.lags.update(views, services: names, pools: pools, now: step.now) }
     noteNodesAhead(views)
     probeLeaders(views, step.now)
     let voting = Set(plan.cluster.members.filter { $0.role != .observer }.map(\.name))
@@ -307,7 +313,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   func exclusions(in pools: [PoolConfiguration]) -> [ServerName: RoleExclusion] {
     guard pools.contains(where: { $0.ofService != nil }) else { return [:] }
     let (views, dead, all) = (views, Set(members.filter { !$0.alive }.map(\.name)), plan.cluster.members)
-    let ofReplicas = ServicePools.excluded(from: pools, views, dead: dead)
+    let stale: Set<ServerName> = seen.withLock { $0.lags.staleServers(now: Clock.monotonic) }
+    let ofReplicas = ServicePools.excluded(from: pools, views, dead: dead, stale: stale)
     let isCutOff: Bool = !voterSet.hasMajority { !dead.contains($0) }
     // A pool that goes to a VIP has one server, whose address is no member's.
     let direct = pools.filter { pool in all.contains { $0.address == pool.servers.first?.endpoint.address } }

@@ -7,16 +7,20 @@ internal import Primitives
 
 enum ServicePools {
   /// The servers that are out of their pool's role now.
-  static func excluded(from pools: [PoolConfiguration], _ views: ServiceViews, dead: Set<NodeName>) -> [ServerName:
-    RoleExclusion]
+  /// - Parameter stale: see `ReplicaLags.staleServers`.
+  static func excluded(
+    from pools: [PoolConfiguration], _ views: ServiceViews, dead: Set<NodeName>, stale: Set<ServerName>
+  )
+    -> [ServerName: RoleExclusion]
   {
     var all: [ServerName: RoleExclusion] = [:]
     for pool in pools {
       guard let wanted = pool.ofService, wanted.role == .replica else { continue }
       for server in pool.servers {
         guard let node = server.member, !views.isReplica(node, as: wanted) else { continue }
-        all[ServerName(pool: pool.name, server: server.name)] =
-          dead.contains(node) && views[node, wanted.service] == nil ? .dead : .outOfRole
+        let name: ServerName = ServerName(pool: pool.name, server: server.name)
+        let isDead: Bool = dead.contains(node) && views[node, wanted.service] == nil
+        all[name] = stale.contains(name) ? .stale(isDead: isDead) : isDead ? .dead : .outOfRole
       }
     }
     return all

@@ -24,6 +24,8 @@ struct RegisteredServer {
   private(set) var pendingOrder: ServerAdministration?
   /// Its agent is unreachable, so it gets no clients whatever its checks say.
   var isSilent = false
+  /// See `ServerOrder.isStale`.
+  var isStale: Bool = false
   /// When its last check passed; nil after one that did not.
   var passedAt: Instant?
   /// Its host name has changed, and the new name is not known to have the address in use.

@@ -354,6 +354,11 @@ struct ServerRegistry {
             isTold: wanted == .ready && server.health.verdict != .down)
         )
       }
+      if server.isStale != (orders[server.pool.name]?[server.configuration.name]?.isStale == true) {
+        servers[index]?.isStale.toggle()
+        let ends: Bool = !server.isStale && server.pool.onDown == .reset
+        changes.append(ServerChange(index: index, cause: "it stays beyond max_lag, so its sessions end", isTold: ends))
+      }
       if server.ordered == wanted { continue }
       servers[index]?.obey(wanted, now: now)
       schedule(index)

@@ -91,5 +91,6 @@ import Testing
     views[1].isStreaming = false
     #expect(passing("/replica") == "n2 n3" && passing("/replica?replication_state=streaming") == "n3")
     #expect(passing("/sync") == "" && passing("/readiness?lag=1GB") == "")
+    #expect(passing("/replica?lag=1GB") == "" && passing("/read-only?lag=1GB") == "")
   }
 }

@@ -175,9 +175,8 @@ import Testing
     #expect(try members { $0[n1]?.connected = ["n2": 100] } == [n2])
     #expect(try members { ($0[n1]!.connected, $0[n2]!.unreplayed) = (["n2": 60], 60) } == [])
     #expect(try members { $0[n2]?.isStreaming = false } == [])
-    #expect(try members { $0[n1] = nil } == [n2])
+    #expect(try members { $0[n1] = nil } == [])
     #expect(try members { $0[n1]?.connected = [:] } == [])
-    #expect(try members { ($0[n1], $0[n2]!.unreplayed) = (nil, 101) } == [])
   }
 
   @Test func `settings that only the leader has degrade`() throws {

@@ -11,6 +11,8 @@ package struct ServiceViews: Equatable, Sendable {
   package var byNode: [NodeName: [ServiceView]]
   /// How long no node has been known to lead, by service.
   package var leaderless: [String: TimeSpan]
+  /// By service: the last leader's `connected`, while `ReplicaLags` still trusts it.
+  package var recentLags: [String: [String: UInt64]] = [:]
 
   package init(_ byNode: [NodeName: [ServiceView]] = [:], leaderless: [String: TimeSpan] = [:]) {
     self.byNode = byNode
@@ -101,7 +103,8 @@ package struct ServiceViews: Equatable, Sendable {
     }
   }
 
-  /// Whether the member belongs into a pool of replicas now. Without a leader, a running replica still serves reads.
+  /// Whether the member belongs into a pool of replicas now. Without a leader, a running replica still serves a pool
+  /// that has no limit.
   package func isReplica(_ node: NodeName, as wanted: ServiceServers) -> Bool {
     guard let view = self[node, wanted.service], view.role == .follower, view.isFit || view.isStreaming else {
       return false
@@ -114,11 +117,14 @@ package struct ServiceViews: Equatable, Sendable {
     return (view.unreplayed ?? 0) + unreceived <= limit
   }
 
-  /// Nil if the replica's position is unknown, or if it is still catching up, since the leader does not list it then.
+  /// Nil if that is unknown: the replica has no position, no leader has reported lately, or the leader does not list the replica.
   func unreceivedBytes(of node: NodeName, in service: String) -> UInt64? {
     guard self[node, service]?.position != nil else { return nil }
-    guard let connected = leader(of: service).flatMap({ self[$0, service]?.connected }) else { return 0 }
-    return connected[node.text]
+    return (reportedLags(in: service) ?? recentLags[service])?[node.text]
+  }
+
+  func reportedLags(in service: String) -> [String: UInt64]? {
+    leader(of: service).flatMap { self[$0, service]?.connected }
   }
 
   /// The running replicas that the leader reaches, if no running replica can open a connection to its port. Clients then hardly can.
