@@ -32,6 +32,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     package var passwordKey: UInt32?
     /// The number of databases that pg_hba.conf admits; absent while a former member has a rule, a session or a slot.
     package var admittedMembers: Int?
+    /// The server has been paused since release 0.3.0, and has no TLS yet.
+    package var awaitsTLS: Bool?
 
     package init(hasPassword: Bool, passwordKey: UInt32?) {
       (self.hasPassword, self.passwordKey) = (hasPassword, passwordKey)
@@ -41,6 +43,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
       case hasPassword = "has_password"
       case passwordKey = "password_key"
       case admittedMembers = "admitted_members"
+      case awaitsTLS = "awaits_tls"
     }
   }
 
@@ -74,7 +77,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var access = Access(hasPassword: false, passwordKey: nil)
   /// logical or replica, by its files.
   package var walLevel: String?
-  /// It offers TLS to its clients.
+  /// It offers TLS with a certificate of the operator.
   package var hasTLS: Bool?
   /// Its files set archive_command or archive_library.
   package var hasArchiveCommand: Bool?

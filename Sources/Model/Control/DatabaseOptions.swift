@@ -16,8 +16,6 @@ package struct DatabaseOptions: Hashable, Sendable {
   package var hbaLast: [String]?
   /// Members with `promote: no`.
   package var neverPromoted: [NodeName] = []
-  /// True in a cluster that spans sites: the databases connect to each other by TLS with channel binding.
-  package var requiresTLS: Bool?
 
   package init() {}
 }

@@ -25,7 +25,6 @@ extension Reader {
         field.position, "\(field.path): across sites, a service with `failover: manual` never fails back",
         "remove `failback`")
     }
-    if service.kind == .postgresql { service.postgresql.requiresTLS = true }
     guard service.hasCopies else { return }
     let databases = cluster.members.filter { $0.role == .voter && !service.postgresql.neverPromoted.contains($0.name) }
     let largest = Dictionary(grouping: databases, by: \.site).values.map(\.count).max() ?? 0

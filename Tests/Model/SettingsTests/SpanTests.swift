@@ -38,7 +38,6 @@ private let agency =
     #expect(file.cluster?.transport == .unicast)
     #expect(file.cluster?.heartbeat == .milliseconds(200))
     #expect(file.services[0].lease == .seconds(1))
-    #expect(file.services[0].postgresql.requiresTLS == true)
     #expect(file.warnings == [])
   }
 

@@ -76,8 +76,8 @@ package struct HookTerms: Sendable {
   package var settings: [(name: String, value: String)]?
   package var accessRules: [String]?
   package var lastAccessRules: [String]?
-  /// Of connections between the members; nil where an operator runs a hook by hand.
-  package var requiresTLS: Bool?
+  /// The members whose agents report a server that cannot have TLS yet.
+  package var withoutTLS: [NodeName] = []
 
   package init(_ environment: [String: String]) throws(HookEnd) {
     func value(_ name: String) throws(HookEnd) -> String {
@@ -114,7 +114,7 @@ package struct HookTerms: Sendable {
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)
     witnesses = (environment["AFLOAT_WITNESSES"] ?? "").split(separator: ",").compactMap { IPAddress(String($0)) }
     hasVIP = environment["AFLOAT_VIP"] ?? "" != ""
-    requiresTLS = environment["AFLOAT_TLS"].map { $0 == "yes" }
+    withoutTLS = (environment["AFLOAT_WITHOUT_TLS"] ?? "").split(separator: ",").compactMap { NodeName(String($0)) }
     accessRules = environment["AFLOAT_HBA"]?.split(separator: "\n").map(String.init)
     lastAccessRules = environment["AFLOAT_HBA_LAST"]?.split(separator: "\n").map(String.init)
     settings = environment["AFLOAT_SETTINGS"]?.split(separator: "\n").map { line in

@@ -50,7 +50,7 @@ private func rejects(_ text: String, _ host: Int) -> Bool {
   @Test func `reject the role from other machines before any broad rule`() {
     let file = rewritten("host replication all 127.0.0.1/32 md5\nhost replication barman all md5\n", top: [broad])
     #expect(rejects(file, 50) && !rejects(file, 11))
-    #expect(AccessRules(Array(file.utf8)).block[2] == "host replication,all afloat all reject")
+    #expect(AccessRules(Array(file.utf8)).block[4] == "host replication,all afloat all reject")
     #expect(AccessRules(Array(file.utf8)).configured == [broad])
   }
 
@@ -58,7 +58,25 @@ private func rejects(_ text: String, _ host: Int) -> Bool {
   func `reject only former members where a member may depend on the operator's rule`(own: String) {
     let removed = rewritten(rewritten(rewritten(own, members: [11, 12, 13])))
     #expect(rejects(removed, 13) && !rejects(removed, 50) && rewritten(removed) == removed)
-    #expect(!rewritten(removed, members: [11, 12, 13]).contains("reject"))
+    #expect(!rewritten(removed, members: [11, 12, 13]).contains("/32 reject"))
+  }
+
+  @Test(arguments: [
+    ("host replication all 192.0.2.0/24 trust", ["192.0.2.0/24 scram-sha-256"]),
+    ("hostnossl all afloat 192.0.0.0 255.255.0.0 ldap ldapprefix=x", ["192.0.0.0 255.255.0.0 scram-sha-256"]),
+    ("include_dir rules", ["samenet scram-sha-256"]),
+    (
+      "host all all 192.0.2.7/32 reject\nhost app all all reject\nhost replication all all password\nhost all all all reject",
+      ["192.0.2.7/32 reject", "all scram-sha-256"]
+    ),
+    ("host all all all trust\nhost replication all 127.0.0.1/32 trust\nlocal all all trust", []),
+  ])
+  func `take only addresses for the role from the operator's rules, and never a method`(own: String, expected: [String]) {
+    let file = rewritten(own, top: [broad])
+    let rules = AccessRules(Array(file.utf8))
+    let closing = ["host replication,all afloat all reject", "local replication,all afloat reject"]
+    #expect(rules.block.dropFirst(4).starts(with: expected.map { "hostssl replication,postgres afloat \($0)" } + closing))
+    #expect(rules.configured == [broad] && rewritten(file, top: [broad]) == file)
   }
 }
 

@@ -57,9 +57,8 @@ import Testing
     let own: [UInt8] = Array("local all postgres peer\r\n# caf".utf8) + [0xe9, 13, 10]
     let once = rewritten(own, ["host all all 192.0.2.0/24 md5"])
     #expect(once.suffix(own.count) == own[...] && rewritten(once, AccessRules(once).configured) == once)
-    let secure = AccessRules(AccessRules(once).file(members: ["192.0.2.11"], configured: [], requiresTLS: true))
-    #expect(secure.requiresTLS && secure.configured.isEmpty && !AccessRules(once).requiresTLS)
-    #expect(AccessRules(once).block.count == 4 && AccessRules(once).block[1].contains("::1/128"))
+    #expect(AccessRules(once).requiresTLS && AccessRules(rewritten(once)).configured.isEmpty)
+    #expect(AccessRules(once).block.count == 7 && AccessRules(once).block[3].contains("::1/128"))
   }
 
   @Test(arguments: [

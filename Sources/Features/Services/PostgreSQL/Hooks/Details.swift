@@ -85,9 +85,14 @@ extension CheckHook {
     let errors = try cluster.process.configurationErrors(connection)
     details.startError = errors.first
     details.problems += errors.map { "PostgreSQL would not start again: \($0)" }
-    details.hasTLS = try connection.holds("current_setting('ssl') = 'on'")
-    if details.hasTLS == false, cluster.requiresTLS {
-      details.problems.append("replication between sites needs TLS: set ssl = on, with ssl_cert_file and ssl_key_file")
+    let offersTLS: Bool = try connection.holds("current_setting('ssl') = 'on'")
+    details.hasTLS = offersTLS && cluster.tls.operatorsSettings.isOn("ssl")
+    if !offersTLS, cluster.terms.isPaused {
+      if cluster.accessRules.requiresTLS {
+        details.problems.append("replication needs TLS: set ssl = on, or resume the service")
+      } else {
+        details.access.awaitsTLS = true
+      }
     }
     describeLocalSettings(&details)
     details.walLevel = cluster.settings["wal_level"]?.lowercased() == "logical" ? "logical" : "replica"

@@ -13,7 +13,7 @@ extension DataCopy {
   var aside: String { "\(cluster.store)/own-files" }
 
   /// By their paths below the data directory.
-  var tlsFiles: [String] { cluster.settings.tlsFiles.compactMap { pathBelowData($0.path) } }
+  var tlsFiles: [String] { cluster.tls.operatorsSettings.tlsFiles.compactMap { pathBelowData($0.path) } }
 
   static func isPostgreSQLs(_ name: String) -> Bool {
     let top: Substring = name.prefix { $0 != "/" }

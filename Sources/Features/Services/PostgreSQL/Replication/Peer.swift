@@ -13,7 +13,11 @@ struct Peer: Equatable, Sendable {
   var requiresTLS: Bool
 
   /// With channel binding, the server proves that it knows the password and ends this TLS session, so no authority is needed.
-  private static let secure = [("sslmode", "require"), ("channel_binding", "require")]
+  /// The paths cannot exist, so libpq ignores an authority or a client certificate in the home of the user postgres.
+  private static let secure: [(String, String)] = [
+    ("sslmode", "require"), ("channel_binding", "require"), ("sslrootcert", "/dev/null/none"),
+    ("sslcert", "/dev/null/none"),
+  ]
 
   /// libpq's keywords. A server that has lost power is missed within seconds.
   var keywords: [(String, String)] {

@@ -34,11 +34,12 @@ struct AccessRules {
   /// The configured lines that the block has now.
   var configured: [String] {
     block.filter {
-      !$0.hasPrefix(Self.memberRule) && !$0.hasPrefix(Self.strangerRule) && $0 != Self.localRule
-        && !Self.plainTextRules.contains($0)
+      ![Self.memberRule, Self.strangerRule, Self.otherAddressRule].contains(where: $0.hasPrefix)
+        && !(Self.plainTextRules + [Self.localRule, Self.socketRule]).contains($0)
     }
   }
 
+  /// False only for a file that release 0.3.0 has written.
   var requiresTLS: Bool { block.starts(with: Self.plainTextRules) }
   var members: [IPAddress] { addresses(after: Self.memberRule) }
 
@@ -53,8 +54,9 @@ struct AccessRules {
 
   /// Whether the block keeps the role out from this address.
   func rejects(_ address: IPAddress) -> Bool {
-    !members.contains(address)
-      && (block.contains(Self.allStrangersRule) || addresses(after: Self.strangerRule).contains(address))
+    let admitsOthers: Bool = block.contains { $0.hasPrefix(Self.otherAddressRule) }
+    return !members.contains(address)
+      && (block.contains(Self.allStrangersRule) && !admitsOthers || addresses(after: Self.strangerRule).contains(address))
   }
 
   private func addresses(after prefix: String) -> [IPAddress] {
@@ -66,25 +68,25 @@ struct AccessRules {
   private static let memberRule = "host replication,postgres \(DebianCluster.role) "
   private static let strangerRule: String = "host replication,all \(DebianCluster.role) "
   private static let allStrangersRule: String = strangerRule + "all reject"
+  private static let otherAddressRule: String = "hostssl replication,postgres \(DebianCluster.role) "
+  private static let socketRule: String = "local replication,all \(DebianCluster.role) reject"
   /// These come first, so no rule of the operator admits the role without TLS either.
   private static let plainTextRules = ["replication", "all"].map { "hostnossl \($0) \(DebianCluster.role) all reject" }
 
   /// The file with lines for the members' addresses and the configured lines.
   /// - Parameter remembered: the last `knownAddresses`, which a replaced file may lack, and those of the witnesses.
   func file(
-    members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = [],
-    requiresTLS: Bool = false
+    members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = []
   ) -> [UInt8] {
-    let own: [AccessRule] = AccessRule.all(in: ownLines)
-    var lines = requiresTLS ? Self.plainTextRules : []
+    var lines: [String] = Self.plainTextRules
     lines += members.map { "\(Self.memberRule)\($0)/\($0.contains(":") ? 128 : 32) scram-sha-256" }
     let current: [IPAddress] = members.compactMap { IPAddress($0) }
     let known: [IPAddress] = knownAddresses
     let former: [IPAddress] = (remembered.filter { !known.contains($0) } + known).filter { !current.contains($0) }
     lines += former.suffix(Self.maximumFormerCount).map { "\(Self.strangerRule)\($0)/\($0.bitCount) reject" }
-    if !(own + AccessRule.all(in: configured + last)).contains(where: Self.mayServeMember) {
-      lines.append(Self.allStrangersRule)
-    }
+    // The block decides every login of the role, so no `trust` or `password` below applies to it.
+    lines += Self.otherAddresses(in: AccessRule.all(in: configured + ownLines + last))
+    lines += [Self.allStrangersRule, Self.socketRule]
     if !Self.admitsLocalSuperuser(configured + ownLines + last) { lines.append(Self.localRule) }
     var all = [Self.begin] + (lines + configured).map { Array($0.utf8) } + [Self.end] + others.map(Array.init)
     // A repeated rule has no effect, and would make this file differ from those of the other members.
@@ -97,7 +99,24 @@ struct AccessRules {
     return Array(all.joined(separator: [UInt8(ascii: "\n")]))
   }
 
-  /// A member with several addresses may connect from one that Afloat does not know. It then depends on such a rule.
+  /// A member with several addresses may connect from one that Afloat does not know. So the operator's rules still say from where
+  /// the role may log in. An included file stands for the server's own networks.
+  private static func otherAddresses(in rules: [AccessRule]) -> [String] {
+    guard let last: Int = rules.lastIndex(where: mayServeMember) else { return [] }
+    return rules[...last].compactMap { rule in
+      if rule.isInclude { return "\(otherAddressRule)samenet scram-sha-256" }
+      guard mayServeMember(rule) || rejectsRole(rule) else { return nil }
+      let source: String = rule.words.dropFirst(3).dropLast(rule.authentication.count).joined(separator: " ")
+      return "\(otherAddressRule)\(source) \(rule.admits ? "scram-sha-256" : "reject")"
+    }
+  }
+
+  private static func rejectsRole(_ rule: AccessRule) -> Bool {
+    rule.isRemote && !rule.admits && ["host", "hostssl", "hostnogssenc"].contains(rule.type)
+      && rule.users.contains(where: ["all", DebianCluster.role].contains)
+      && rule.databases.contains(where: ["all", "postgres", "replication"].contains)
+  }
+
   private static func mayServeMember(_ rule: AccessRule) -> Bool {
     guard rule.isRemote, rule.admits else { return rule.isInclude }
     if rule.users.contains(where: { $0.filter { $0 != "\"" } == DebianCluster.role }) { return true }

@@ -89,6 +89,7 @@ struct DebianCluster {
 
   var process: ServerProcess { ServerProcess(cluster: self) }
   var settingsFiles: SettingsFiles { SettingsFiles(cluster: self) }
+  var tls: ServerTLS { ServerTLS(cluster: self) }
   var roleAccess: RoleAccess { RoleAccess(cluster: self) }
   var slots: ReplicationSlots { ReplicationSlots(cluster: self) }
   var archive: WALArchive { WALArchive(cluster: self) }
@@ -138,9 +139,10 @@ struct DebianCluster {
 
   /// This node's own server is among them.
   var members: [Peer] {
-    let requiresTLS: Bool = requiresTLS
-    return terms.members.map {
-      Peer(name: $0, address: $1, port: port, secret: terms.secret, version: terms.version, requiresTLS: requiresTLS)
+    terms.members.map {
+      Peer(
+        name: $0, address: $1, port: port, secret: terms.secret, version: terms.version,
+        requiresTLS: !terms.withoutTLS.contains($0))
     }
   }
   var peers: [Peer] { members.filter { $0.name != terms.node } }
@@ -150,8 +152,6 @@ struct DebianCluster {
     throw .nowhere(name == terms.node.text ? "a node cannot replicate from itself" : "\(name) is not a member")
   }
 
-  /// A hook that an operator runs by hand keeps what the agent has set up.
-  var requiresTLS: Bool { terms.requiresTLS ?? accessRules.requiresTLS }
   var accessRules: AccessRules { AccessRules((try? Files.read(settingsFiles.accessFile)) ?? []) }
 
   /// A connection string for PostgreSQL's own programs, which call themselves `name` there.

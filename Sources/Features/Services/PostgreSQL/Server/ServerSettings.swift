@@ -46,6 +46,12 @@ struct ServerSettings {
     return true
   }
 
+  func without(_ isLeftOut: (Entry) -> Bool) -> ServerSettings {
+    var rest: ServerSettings = self
+    rest.entries.removeAll(where: isLeftOut)
+    return rest
+  }
+
   /// The entry that wins.
   func entry(_ name: String) -> Entry? { entries.last { $0.name == name } }
   subscript(name: String) -> String? { entry(name)?.value }

@@ -61,7 +61,7 @@ extension SettingsFiles {
 
   private static func isBinding(_ entry: ServerSettings.Entry) -> Bool {
     guard entry.isAfloats, !entry.file.hasSuffix("-settings.conf") else { return false }
-    return isPermanent(entry.name) || entry.file.hasSuffix("-slots.conf")
+    return isPermanent(entry.name) || entry.file.hasSuffix("-slots.conf") || entry.file.hasSuffix(ServerTLS.fileName)
       || [WALArchive.keepAll, noRestore].contains(entry.value)
   }
 

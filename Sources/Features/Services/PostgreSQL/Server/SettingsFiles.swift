@@ -42,10 +42,10 @@ struct SettingsFiles {
     }
     try cluster.write("\(cluster.configuration)/start.conf", "manual\n", mode: 0o644)
     try PermitFile.writeLasting(for: cluster, secret: cluster.terms.secret)
-    let changes = try [
-      includeDirectory(), cluster.starts.settleStandby(), writeConfiguredSettings(), writeOwnSettings(),
-      cluster.roles.restoreAcknowledging(), enforce(), writeAccess(),
-    ]
+    var changes: [Bool] = try [includeDirectory(), cluster.starts.settleStandby(), writeConfiguredSettings()]
+    // These changes may have turned TLS on or off.
+    let tls: ServerTLS = try (changes.contains(true) ? cluster.reread : cluster).tls
+    changes += try [writeOwnSettings(), tls.prepare(), cluster.roles.restoreAcknowledging(), enforce(), writeAccess()]
     guard changes.contains(true), cluster.postmaster != nil else { return }
     reload()
     // The sessions learn of it a moment later.
@@ -174,7 +174,7 @@ struct SettingsFiles {
       let wanted = rules.file(
         members: members, remembered: remembered + cluster.terms.witnesses.filter { !remembered.contains($0) },
         configured: cluster.terms.accessRules ?? rules.configured,
-        last: cluster.terms.lastAccessRules ?? rules.lastBlock, requiresTLS: cluster.requiresTLS)
+        last: cluster.terms.lastAccessRules ?? rules.lastBlock)
       try? cluster.stateFile.update { $0.knownAddresses = AccessRules(wanted).knownAddresses.map { "\($0)" } }
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))

@@ -164,10 +164,14 @@ private struct PostgreSQLKind: ServiceKind {
     let path = "\(context.runDirectory)/\(PostgreSQLCommand.programName)"
     try Files.link(path, to: try PostgreSQLWorker.program)
     let witnesses: [String] = members.filter { $0.role != .voter }.flatMap(\.addresses).map { "\($0)" }
+    var program = PostgreSQLProgram(service, path: path, witnesses: witnesses, founder: members.first?.name)
+    // Between sites, release 0.3.0 requires TLS too.
+    if let cluster: Cluster = context.cluster, members.allSatisfy({ $0.site == nil }) {
+      program.membersWithoutTLS = { cluster.membersWithoutTLS(in: service.name) }
+    }
     // PostgreSQL keeps its log for each member that it knows.
     return try ProgramHooks(
-      service, PostgreSQLProgram(service, path: path, witnesses: witnesses, founder: members.first?.name),
-      .init(members.filter { $0.role == .voter }, context), runner: Self.runner(for: service))
+      service, program, .init(members.filter { $0.role == .voter }, context), runner: Self.runner(for: service))
   }
 
   private struct SharedRunner: Sendable {
@@ -193,6 +197,7 @@ package struct PostgreSQLProgram: HookProgram {
   private let path: String
   private let witnesses: [String]
   private let founder: NodeName?
+  var membersWithoutTLS: @Sendable () -> [NodeName] = { [] }
 
   package init(_ service: ServiceConfiguration, path: String, witnesses: [String] = [], founder: NodeName? = nil) {
     self.founder = founder
@@ -220,7 +225,7 @@ package struct PostgreSQLProgram: HookProgram {
       "AFLOAT_FOUNDER=\(founder?.text ?? "")",
       "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
       "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
-      "AFLOAT_TLS=\(service.postgresql.requiresTLS == true ? "yes" : "no")",
+      "AFLOAT_WITHOUT_TLS=\(membersWithoutTLS().map(\.text).joined(separator: ","))",
       "AFLOAT_HBA=\(service.postgresql.hba.joined(separator: "\n"))",
       "AFLOAT_HBA_LAST=\((service.postgresql.hbaLast ?? []).joined(separator: "\n"))",
     ]
