@@ -34,6 +34,12 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     package var admittedMembers: Int?
     /// The server has been paused since release 0.3.0, and has no TLS yet.
     package var awaitsTLS: Bool?
+    /// The data may have an earlier password, so pg_hba.conf rejects the role from everywhere.
+    package var rejectsRole: Bool?
+    /// The number of addresses whose machines have been members under this password.
+    package var holderCount: Int?
+    /// The serial number of the password, if one of those machines is no member any more.
+    package var exposedSerial: UInt32?
 
     package init(hasPassword: Bool, passwordKey: UInt32?) {
       (self.hasPassword, self.passwordKey) = (hasPassword, passwordKey)
@@ -44,6 +50,9 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
       case passwordKey = "password_key"
       case admittedMembers = "admitted_members"
       case awaitsTLS = "awaits_tls"
+      case rejectsRole = "rejects_role"
+      case holderCount = "holder_count"
+      case exposedSerial = "exposed_serial"
     }
   }
 

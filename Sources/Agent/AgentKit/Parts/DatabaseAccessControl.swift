@@ -14,6 +14,6 @@ package struct AccessObstacle: Equatable, Sendable {
 package protocol DatabaseAccessControl: Sendable {
   /// Why a password from before the cluster's key may still open a database.
   var oldPasswords: [String: [AccessObstacle]] { get }
-  /// Why a database may still admit a former member.
+  /// Why a database may still admit a former member, or the password that it knew.
   var openDatabases: [String: [AccessObstacle]] { get }
 }

@@ -82,7 +82,7 @@ package struct Leadership: Hashable, Sendable {
   /// True if that begins a change of the record. The commit rule stays, so the voters can be asked at once.
   mutating func replaceSecret(by secret: String) -> Bool {
     guard isChosen, isPromoted, next == nil, handover == nil,
-      RolePassword.keyID(of: secret) != RolePassword.keyID(of: record.secret)
+      RolePassword.isSuccessor(secret, of: record.secret)
     else { return false }
     (next, isNextWritten) = (record, true)
     next?.secret = secret

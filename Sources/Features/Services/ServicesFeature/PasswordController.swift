@@ -1,5 +1,5 @@
-// Has the leader of each PostgreSQL service replace a password that is older than the cluster's key. No command starts this, so
-// it also follows a rotation by hand, and the next leader finishes it after a failover.
+// Has the leader of each PostgreSQL service replace a password that is older than the cluster's key, or that a former member knows.
+// No command starts this, so it also follows a change by hand, and the next leader finishes it after a failover.
 
 internal import APIModel
 internal import AgentKit
@@ -18,7 +18,8 @@ struct PasswordController: AgentPart, DatabaseAccessControl, ClusterReading {
     guard !names.isEmpty else { return [] }
     let views: ServiceViews = coordinator.views
     let databases: [NodeName] = plan.cluster.members.filter { $0.role == .voter }.map(\.name).sorted()
-    return names.map { ($0, DatabaseAccess(service: $0, views, databases: databases)) }
+    let holders: Set<IPAddress> = Set(plan.cluster.members.flatMap { $0.role == .voter ? [$0.address] : $0.addresses })
+    return names.map { ($0, DatabaseAccess(service: $0, views, databases: databases, holderCount: holders.count)) }
   }
 
   private var acceptedKeys: [NodeName: [UInt32]?] {
@@ -29,24 +30,29 @@ struct PasswordController: AgentPart, DatabaseAccessControl, ClusterReading {
       })
   }
 
-  static func drawPassword(keyID: UInt32) -> String {
+  static func drawPassword(keyID: UInt32, serial: UInt32 = 0) -> String {
     var generator: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
-    return RolePassword.draw(keyID: keyID, using: &generator)
+    return RolePassword.draw(keyID: keyID, serial: serial, using: &generator)
   }
 
   func step(_ step: inout ClusterStep) {
-    for view in step.report.services ?? [] where view.role == .leader {
-      guard let own = view.database?.access, case let key = plan.keyID, own.passwordKey != key,
-        services.first(where: { $0.name == view.name })?.access.obstacles(toKey: key, keys: acceptedKeys).isEmpty
-          == true
-      else { continue }
-      coordinator.services.replaceSecret(of: view.name, by: Self.drawPassword(keyID: key))
+    let led: [String] = (step.report.services ?? []).filter { $0.role == .leader && $0.database != nil }.map(\.name)
+    guard !led.isEmpty else { return }
+    for (name, access) in services where led.contains(name) {
+      for (keyID, serial) in access.duePasswords(key: plan.keyID, keys: acceptedKeys) {
+        coordinator.services.replaceSecret(of: name, by: Self.drawPassword(keyID: keyID, serial: serial))
+      }
     }
   }
 
   func contribute(to sources: inout APISources) {
-    guard plan.cluster.keys.count == 1 else { return }
-    for (name, access) in services where access.isOutdated(key: plan.keyID) {
+    for (name, access) in services {
+      if access.isExposedInPause {
+        sources.warn(
+          .serviceWarning, .service(name),
+          "service \(name): a former member knows the password of the role afloat (to replace it, run afloat resume \(name))")
+      }
+      guard plan.cluster.keys.count == 1, access.isOutdated(key: plan.keyID) else { continue }
       let causes: [String] = access.oldPasswords(key: plan.keyID, keys: acceptedKeys).map(\.cause)
       sources.warn(
         .serviceWarning, .service(name),

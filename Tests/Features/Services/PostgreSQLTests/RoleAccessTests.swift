@@ -47,6 +47,13 @@ private func rejects(_ text: String, _ host: Int) -> Bool {
     #expect(AccessRules(Array(rewritten(own, last: [broad]).utf8)).hiddenRules.isEmpty)
   }
 
+  @Test func `reject the role from the members too while the data has an old password`() {
+    let closed = AccessRules(AccessRules([]).file(members: ["192.0.2.11"], configured: [broad], isClosed: true))
+    #expect(closed.isClosed && closed.block[..<3].allSatisfy { $0.hasSuffix("afloat all reject") })
+    #expect(closed.configured == [broad] && closed.members == [IPAddress("192.0.2.11")])
+    #expect(!AccessRules(closed.file(members: ["192.0.2.11"], configured: [])).isClosed)
+  }
+
   @Test func `reject the role from other machines before any broad rule`() {
     let file = rewritten("host replication all 127.0.0.1/32 md5\nhost replication barman all md5\n", top: [broad])
     #expect(rejects(file, 50) && !rejects(file, 11))

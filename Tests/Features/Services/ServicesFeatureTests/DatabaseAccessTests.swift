@@ -15,13 +15,13 @@ import Testing
   private func access(key: UInt32? = 7, _ change: (inout ServiceView) -> Void = { _ in }) -> DatabaseAccess {
     var details = DatabaseDetails()
     details.access = .init(hasPassword: true, passwordKey: key)
-    details.access.admittedMembers = 2
+    (details.access.admittedMembers, details.access.holderCount) = (2, 3)
     var leader = ServiceView(name: "db", phase: .leading, role: .leader, term: "1.n1")
     var replica = ServiceView(name: "db", role: .follower, term: "1.n1", isStreaming: true)
     (leader.database, replica.database) = (details, details)
     change(&replica)
     let views = ServiceViews([nodes[0]: [leader], nodes[1]: [replica]])
-    return DatabaseAccess(service: "db", views, databases: Array(nodes.prefix(2)))
+    return DatabaseAccess(service: "db", views, databases: Array(nodes.prefix(2)), holderCount: 3)
   }
 
   @Test func `gets a new password only when no voter accepts the old key`() {
@@ -32,9 +32,27 @@ import Testing
     }
   }
 
-  @Test func `keeps its password while a replica is rewound`() {
-    #expect(
-      access(key: 6) { $0.isStreaming = false }.obstacles(toKey: 7, keys: keys).map(\.cause) == ["n2 is not streaming"])
+  @Test func `gets a new password at once, also while a replica is not streaming`() {
+    #expect(access(key: 6) { $0.isStreaming = false }.duePasswords(key: 7, keys: keys).elementsEqual([(7, 0)], by: ==))
+    #expect(access().duePasswords(key: 7, keys: keys).isEmpty)
+  }
+
+  @Test func `gets a new password after a removal, also while a rotation is unfinished`() {
+    let exposed = access(key: 6) { $0.database?.access.exposedSerial = 4 }
+    #expect(exposed.duePasswords(key: 7, keys: keys.merging([nodes[2]: nil]) { $1 }).elementsEqual([(6, 5)], by: ==))
+    let paused = access {
+      $0.database?.access.exposedSerial = 4
+      $0.isPaused = true
+    }
+    #expect(paused.duePasswords(key: 7, keys: keys).isEmpty && paused.isExposedInPause && !exposed.isExposedInPause)
+  }
+
+  @Test func `is closed on a delayed replica that rejects the role`() {
+    let delayed = access {
+      $0.database?.access.hasPassword = false
+      $0.database?.access.rejectsRole = true
+    }
+    #expect(delayed.oldPasswords(key: 7, keys: keys).isEmpty && delayed.openDatabases.isEmpty)
   }
 
   @Test func `counts as rotated only when every database has the password`() {
@@ -47,6 +65,8 @@ import Testing
   @Test func `is closed to a former member once every running database says so`() {
     #expect(access().openDatabases.isEmpty && access { $0.role = .stopped }.openDatabases.isEmpty)
     #expect(access { $0.database?.access.admittedMembers = 3 }.openDatabases.count == 1)
+    #expect(access { $0.database?.access.holderCount = 4 }.openDatabases.count == 1)
+    #expect(access { $0.database?.access.hasPassword = false }.openDatabases.count == 1)
     let paused = access {
       $0.isPaused = true
       $0.database = nil

@@ -11,9 +11,9 @@ import Testing
   private let report = CopyReport(
     role: .leader, history: history("1.n1@0 5.n1@100", end: 200), flushed: [node("n2"): 200, node("n3"): 200])
 
-  private func password(key: UInt32) -> String {
+  private func password(key: UInt32, serial: UInt32 = 0) -> String {
     var generator = SystemRandomNumberGenerator()
-    return RolePassword.draw(keyID: key, using: &generator)
+    return RolePassword.draw(keyID: key, serial: serial, using: &generator)
   }
 
   private var voter: RecordVoter {
@@ -49,6 +49,14 @@ import Testing
     #expect(stage.node.chosen?.record.commitRule == voter.accepted?.record.commitRule)
     stage.tell(.replaceSecret(password(key: 7)))
     #expect(stage.node.voter.accepted?.record.secret == new)
+  }
+
+  @Test(arguments: [0, 35, 36 * 36 * 36 * 36 - 1] as [UInt32])
+  func `of the same key succeeds only the one before it`(serial: UInt32) {
+    let (present, next) = (password(key: 7, serial: serial), password(key: 7, serial: serial + 1))
+    #expect(RolePassword.serial(of: present) == serial && RolePassword.keyID(of: next) == 7)
+    #expect(RolePassword.isSuccessor(next, of: present) && !RolePassword.isSuccessor(present, of: next))
+    #expect(!RolePassword.isSuccessor(password(key: 7, serial: serial + 1), of: next))
   }
 
   @Test func `is not written by a replica, or during a pause`() {

@@ -8,7 +8,7 @@ internal import Primitives
 struct DatabaseConfirmation {
   /// Enough for a failover in between.
   private static let passwordTime: TimeSpan = .seconds(30)
-  private static let removalTime: TimeSpan = .seconds(12)
+  private static let removalTime: TimeSpan = .seconds(15)
 
   private let control: (any DatabaseAccessControl)?
 
@@ -29,11 +29,8 @@ struct DatabaseConfirmation {
 
   /// Returns warnings.
   func confirmRemoval(of member: String) async throws -> [String] {
-    try await wait(Self.removalTime) { $0.openDatabases }.map { name, causes in
-      causes.isEmpty
-        ? "service \(name) rejects the address of \(member), but the password that it knows still works, as through a listener "
-          + "(run afloat key rotate)"
-        : "\(member) may still replicate service \(name): \(causes.shortList) (stop PostgreSQL on \(member))"
+    try await wait(Self.removalTime) { $0.openDatabases }.filter { !$0.causes.isEmpty }.map { name, causes in
+      "\(member) may still replicate service \(name): \(causes.shortList) (stop PostgreSQL on \(member))"
     }
   }
 

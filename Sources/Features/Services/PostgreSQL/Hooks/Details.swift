@@ -13,6 +13,7 @@ extension CheckHook {
     details.problems = problems + [cluster.process.diskProblem, cluster.stateFile.error].compactMap(\.self)
     details.extensions = installedExtensions
     details.access.passwordKey = RolePassword.keyID(of: cluster.terms.secret)
+    cluster.roleAccess.describeHolders(&details.access)
     details.timeline = cluster.wal.history.timeline
     details.oldestPosition = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize)
     describeOverrides(&details)

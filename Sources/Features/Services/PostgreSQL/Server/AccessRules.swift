@@ -35,12 +35,14 @@ struct AccessRules {
   var configured: [String] {
     block.filter {
       ![Self.memberRule, Self.strangerRule, Self.otherAddressRule].contains(where: $0.hasPrefix)
-        && !(Self.plainTextRules + [Self.localRule, Self.socketRule]).contains($0)
+        && !(Self.plainTextRules + [Self.localRule, Self.socketRule, Self.closingRule]).contains($0)
     }
   }
 
   /// False only for a file that release 0.3.0 has written.
   var requiresTLS: Bool { block.starts(with: Self.plainTextRules) }
+  /// The role is rejected from the members' addresses too.
+  var isClosed: Bool { block.contains(Self.closingRule) }
   var members: [IPAddress] { addresses(after: Self.memberRule) }
 
   /// Former members, oldest first, and then the present ones.
@@ -69,6 +71,7 @@ struct AccessRules {
   private static let strangerRule: String = "host replication,all \(DebianCluster.role) "
   private static let allStrangersRule: String = strangerRule + "all reject"
   private static let otherAddressRule: String = "hostssl replication,postgres \(DebianCluster.role) "
+  private static let closingRule: String = "hostssl replication,all \(DebianCluster.role) all reject"
   private static let socketRule: String = "local replication,all \(DebianCluster.role) reject"
   /// These come first, so no rule of the operator admits the role without TLS either.
   private static let plainTextRules = ["replication", "all"].map { "hostnossl \($0) \(DebianCluster.role) all reject" }
@@ -76,9 +79,10 @@ struct AccessRules {
   /// The file with lines for the members' addresses and the configured lines.
   /// - Parameter remembered: the last `knownAddresses`, which a replaced file may lack, and those of the witnesses.
   func file(
-    members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = []
+    members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = [],
+    isClosed: Bool = false
   ) -> [UInt8] {
-    var lines: [String] = Self.plainTextRules
+    var lines: [String] = Self.plainTextRules + (isClosed ? [Self.closingRule] : [])
     lines += members.map { "\(Self.memberRule)\($0)/\($0.contains(":") ? 128 : 32) scram-sha-256" }
     let current: [IPAddress] = members.compactMap { IPAddress($0) }
     let known: [IPAddress] = knownAddresses

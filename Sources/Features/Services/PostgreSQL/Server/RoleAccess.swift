@@ -12,7 +12,7 @@ struct RoleAccess {
     var compared: (password: String, verifier: String, isSame: Bool)?
     /// Sessions of other machines may have logged in with a former password.
     var hasNewPassword: Bool = false
-    /// A key rotation has replaced the password. A session through a member's listener has that member's address, so only the
+    /// A rotation or a removal has replaced the password. A session through a member's listener has that member's address, so only the
     /// members' streams may stay.
     var hasRotated: Bool = false
     /// Until then a former member may stream as a synchronous replica.
@@ -34,8 +34,30 @@ struct RoleAccess {
   let cluster: DebianCluster
 
   private var passwordKey: String { String(describing: RolePassword.keyID(of: cluster.terms.secret) ?? 0) }
+  private var passwordSerial: UInt32 { RolePassword.serial(of: cluster.terms.secret) }
   private var members: Set<IPAddress> { Set(cluster.terms.members.values.compactMap { IPAddress($0) }) }
   private var memberSlots: [String] { cluster.terms.members.keys.map(cluster.names.slot) }
+
+  /// The data has had another password, or sessions of that password may be left.
+  private var isUnsettled: Bool {
+    let state: StoredState = cluster.state
+    return state.passwordKey ?? passwordKey != passwordKey || state.passwordSerial ?? passwordSerial != passwordSerial
+  }
+
+  /// A replica admits the old password until it has replayed the new one, which a delay puts off. A leader sets the password itself.
+  var mustRejectRole: Bool { isUnsettled && !cluster.terms.isLeading && !cluster.runsAsPrimary }
+
+  private var presentHolders: Set<String> { Set((Array(members) + cluster.terms.witnesses).map { "\($0)" }) }
+  private var passwordName: String { "\(passwordKey).\(passwordSerial)" }
+  private var holders: Set<String> {
+    presentHolders.union(cluster.state.holdersPassword == passwordName ? cluster.state.passwordHolders ?? [] : [])
+  }
+
+  /// Every member remembers them, so the next leader finishes a removal after a failover.
+  func noteHolders() {
+    let (all, name): ([String], String) = (holders.sorted(), passwordName)
+    try? cluster.stateFile.update { ($0.passwordHolders, $0.holdersPassword) = (all, name) }
+  }
 
   /// Whether the data has the password of the record. A replica gets it by replay.
   func hasPassword(_ connection: Connection) throws(HookEnd) -> Bool {
@@ -44,11 +66,10 @@ struct RoleAccess {
       try connection.values("select rolpassword from pg_authid where rolname = '\(DebianCluster.role)'").first ?? ""
     if let last = session.access.compared, last.password == password, last.verifier == verifier { return last.isSame }
     let isSame: Bool = PasswordVerifier.matches(verifier, password: password)
+    // A restore may have brought an old password back.
+    if !isSame, !verifier.isEmpty, cluster.runsAsFollower { try? cluster.stateFile.update { $0.passwordKey = "" } }
     if isSame, let last = session.access.compared, !last.isSame || last.password != password {
       session.access.hasNewPassword = true
-    }
-    if isSame, let settled = cluster.state.passwordKey, settled != passwordKey {
-      (session.access.hasNewPassword, session.access.hasRotated) = (true, true)
     }
     session.access.compared = (password, verifier, isSame)
     session.provenSecret = isSame ? password : nil
@@ -58,6 +79,9 @@ struct RoleAccess {
   /// Comes after the update of pg_hba.conf, and before the slots of former members are dropped.
   func endStrangers(_ connection: Connection) throws(HookEnd) {
     let session: Session = cluster.session
+    let isCurrent: Bool = try hasPassword(connection)
+    if isCurrent, isUnsettled { (session.access.hasNewPassword, session.access.hasRotated) = (true, true) }
+    try updateRules()
     var hasSpared: Bool = false
     for stranger in try strangers(connection) {
       if stranger.isSynchronous {
@@ -74,7 +98,24 @@ struct RoleAccess {
     }
     guard !hasSpared else { return }
     (session.access.hasNewPassword, session.access.hasRotated) = (false, false)
-    if session.provenSecret == cluster.terms.secret { try? cluster.stateFile.update { $0.passwordKey = passwordKey } }
+    guard isCurrent else { return }
+    let (key, serial): (String, UInt32) = (passwordKey, passwordSerial)
+    try? cluster.stateFile.update { ($0.passwordKey, $0.passwordSerial) = (key, serial) }
+    try updateRules()
+  }
+
+  private func updateRules() throws(HookEnd) {
+    guard cluster.accessRules.isClosed != mustRejectRole, try cluster.settingsFiles.writeAccess() else { return }
+    cluster.settingsFiles.reload()
+  }
+
+  /// A full copy may take hours, and holds its member's slot in only one of its two sessions.
+  private var addressesOfCopies: String {
+    """
+    select client_addr from pg_stat_activity join pg_replication_slots on active_pid = pid
+    where application_name = 'afloat-copy' and slot_name = any('{\(memberSlots.joined(separator: ","))}')
+      and client_addr is not null and not pg_is_in_recovery()
+    """
   }
 
   /// A member may connect from another address than its own, so its slot identifies it too.
@@ -84,8 +125,9 @@ struct RoleAccess {
       select pid, host(client_addr), slot_name, sync_priority > 0 from pg_stat_activity
         left join pg_stat_get_wal_senders() using (pid) left join pg_replication_slots on active_pid = pid
       where usename = '\(DebianCluster.role)' and client_addr is not null
+        and not (application_name = 'afloat-copy' and client_addr in (\(addressesOfCopies)))
       """)
-    let hasRotated: Bool = cluster.session.access.hasRotated
+    let hasRotated: Bool = cluster.session.access.hasRotated || mustRejectRole
     let trusted: Set<IPAddress> = hasRotated ? [] : members
     // Members stream from the leader, so anybody may have taken their idle slots on a replica.
     var memberSlots: [String] = memberSlots
@@ -97,9 +139,14 @@ struct RoleAccess {
       let hasSlot: Bool = row[2]?.hasPrefix(ReplicaNames.prefix) ?? false
       return Stranger(pid: pid, address: address, hasSlot: hasSlot, isSynchronous: row[3] == "t")
     }
-    if others.isEmpty || cluster.session.access.hasNewPassword { return others }
+    if others.isEmpty || hasRotated || cluster.session.access.hasNewPassword { return others }
     let rules: AccessRules = cluster.accessRules
     return others.filter { $0.hasSlot || rules.rejects($0.address) }
+  }
+
+  func describeHolders(_ access: inout DatabaseDetails.Access) {
+    access.holderCount = holders.count
+    access.exposedSerial = holders == presentHolders ? nil : passwordSerial
   }
 
   /// Comes after the settings and the slots are described.
@@ -119,11 +166,12 @@ struct RoleAccess {
       )
     }
     details.access.hasPassword = try hasPassword(connection)
+    details.access.rejectsRole = rules.isClosed ? true : nil
     let hasFormerSlot: Bool = details.slots.contains {
       !$0.isLogical && $0.name.hasPrefix(ReplicaNames.prefix) && !memberSlots.contains($0.name)
     }
     // PostgreSQL does not load a file with an error.
-    if Set(rules.members) == members, !hasFormerSlot, try strangers(connection).isEmpty,
+    if Set(rules.members) == members, !hasFormerSlot, rules.isClosed || !isUnsettled, try strangers(connection).isEmpty,
       try !connection.holds("exists(select from pg_hba_file_rules where type is null and error is not null)")
     {
       details.access.admittedMembers = cluster.terms.members.count

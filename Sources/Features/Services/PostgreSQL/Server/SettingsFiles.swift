@@ -42,6 +42,7 @@ struct SettingsFiles {
     }
     try cluster.write("\(cluster.configuration)/start.conf", "manual\n", mode: 0o644)
     try PermitFile.writeLasting(for: cluster, secret: cluster.terms.secret)
+    cluster.roleAccess.noteHolders()
     var changes: [Bool] = try [includeDirectory(), cluster.starts.settleStandby(), writeConfiguredSettings()]
     // These changes may have turned TLS on or off.
     let tls: ServerTLS = try (changes.contains(true) ? cluster.reread : cluster).tls
@@ -163,7 +164,8 @@ struct SettingsFiles {
     return nil
   }
 
-  private func writeAccess() throws(HookEnd) -> Bool {
+  /// True if pg_hba.conf has changed.
+  func writeAccess() throws(HookEnd) -> Bool {
     let path = accessFile
     let members = cluster.terms.members.sorted { $0.key < $1.key }.map(\.value)
     let remembered: [IPAddress] = cluster.state.knownAddresses.compactMap { IPAddress($0) }
@@ -174,7 +176,7 @@ struct SettingsFiles {
       let wanted = rules.file(
         members: members, remembered: remembered + cluster.terms.witnesses.filter { !remembered.contains($0) },
         configured: cluster.terms.accessRules ?? rules.configured,
-        last: cluster.terms.lastAccessRules ?? rules.lastBlock)
+        last: cluster.terms.lastAccessRules ?? rules.lastBlock, isClosed: cluster.roleAccess.mustRejectRole)
       try? cluster.stateFile.update { $0.knownAddresses = AccessRules(wanted).knownAddresses.map { "\($0)" } }
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))

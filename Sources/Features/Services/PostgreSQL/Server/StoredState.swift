@@ -33,8 +33,12 @@ package struct StoredState: Codable, Equatable {
   package var walDisk: String?
   /// See `AccessRules.knownAddresses`.
   package var knownAddresses: [String] = []
-  /// No session is older than the password of this key, so a restart during a rotation spares none.
+  /// The data has the password of this key and serial number, and no session is older. The key is empty for an unknown password.
   package var passwordKey: String?
+  package var passwordSerial: UInt32?
+  /// The addresses of all machines that have been members under the password that `holdersPassword` names.
+  package var passwordHolders: [String]?
+  package var holdersPassword: String?
   /// The logical slots from this node's time as the leader. A standby may have others of its own.
   package var leadersSlots: [String] = []
   /// The logical slots of the leader here, for the day when its data is restored.
