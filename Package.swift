@@ -203,7 +203,7 @@ let targets: [[Target]] = [
     [
       module("Intents", ["Primitives"]),
       module("Templates"),
-      module("DebianPostgreSQL", ["Kernel", "Primitives"], optimized: .never),
+      module("DebianPostgreSQL", ["Control", "Kernel", "Primitives"], optimized: .never),
       module("FirewallRules", ["APIModel", "Kernel", "Primitives"], optimized: .forSize),
       module(
         "Settings",
@@ -276,7 +276,7 @@ let targets: [[Target]] = [
           "ServicesFeature", "Settings",
         ]),
       tests("ServicesTests", ["Services", "Primitives"]),
-      tests("PostgreSQLTests", ["DebianPostgreSQL", "PostgreSQL", "Services", "Primitives"]),
+      tests("PostgreSQLTests", ["Control", "DebianPostgreSQL", "PostgreSQL", "Services", "Primitives"]),
     ]),
   layer(
     "Features/Zone",

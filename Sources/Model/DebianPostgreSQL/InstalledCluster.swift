@@ -49,7 +49,7 @@ package struct InstalledCluster: Sendable {
   }
 
   /// The value that the next start would use.
-  private func setting(_ name: String) -> String? {
+  func setting(_ name: String) -> String? {
     Self.asPostgres("/usr/lib/postgresql/\(version)/bin/postgres", "-D", configuration, "-C", name)?
       .split(separator: "\n").last.map(String.init)
   }

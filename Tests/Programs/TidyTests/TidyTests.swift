@@ -95,7 +95,7 @@ import Testing
     "BGPFeature": agentKit.union(["BGP"]),
     "AdoptionFeature": agentKit.union(["Fitness", "Wire"]),
     "FirewallRules": ["APIModel", "Kernel", "Primitives"],
-    "DebianPostgreSQL": ["Kernel", "Primitives"],
+    "DebianPostgreSQL": ["Control", "Kernel", "Primitives"],
     "Doctor": [
       "BGP", "APIModel", "FirewallRules", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control",
       "Alerts", "DebianPostgreSQL",

@@ -78,15 +78,16 @@ package enum PostgreSQLHooks {
     }
   }
 
-  /// Writes nothing. The output is the port, and a second line if Afloat cannot run this PostgreSQL. The reason is the error in
-  /// `postgresql.settings`.
+  /// Writes nothing. The output has three lines: the port, any reason why Afloat cannot run this PostgreSQL, and any `trust` rule
+  /// that it would wake. The reason is the error in `postgresql.settings`.
   private static func review(_ cluster: DebianCluster) -> HookAnswer {
     let (files, wanted) = (cluster.settingsFiles, cluster.terms.settings ?? [])
     let error: String? = files.missingLibrary(in: wanted) ?? files.error(in: wanted, within: .seconds(5))
     let installed = InstalledCluster(
       version: "\(cluster.terms.version)", name: cluster.terms.cluster, port: UInt16(cluster.port) ?? 0)
     let obstacle: String? = installed.obstacle(logLevel: wanted.last { $0.name == "wal_level" }?.value)
-    return HookAnswer(status: 0, output: cluster.port + (obstacle.map { "\n\($0)" } ?? ""), reason: error ?? "")
+    let trust: String? = cluster.isManaged ? nil : installed.dormantTrustError
+    return HookAnswer(status: 0, output: "\(cluster.port)\n\(obstacle ?? "")\n\(trust ?? "")", reason: error ?? "")
   }
 
   private static func loadState(_ cluster: DebianCluster) {

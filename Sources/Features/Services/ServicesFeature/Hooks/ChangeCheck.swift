@@ -7,11 +7,11 @@ struct ChangeCheck {
   /// With these the database would stop, or would not start again.
   private(set) var errors: [String] = []
   private(set) var warnings: [String] = []
-  /// With this the service would close the port of a database that can never lead.
+  /// With this the service would close the port of a database that can never lead, or open it to everybody.
   private(set) var obstacle: String?
 
   /// Faults that `old` has too do not count.
-  /// - Parameter review: the answer of the hook `review`. Its output is the port and any obstacle, and its reason the error
+  /// - Parameter review: the answer of the hook `review`. Its output is the port and any obstacles, and its reason the error
   ///   in the settings.
   init(_ service: ServiceConfiguration, since old: ServiceConfiguration?, review: HookAnswer) {
     func rules(_ one: ServiceConfiguration?) -> [String] {
@@ -27,9 +27,11 @@ struct ChangeCheck {
       if service.cluster != old?.cluster { errors.append(review.reason) }
       return
     }
-    let lines: [String] = review.output.split(separator: "\n").map(String.init)
+    let lines: [String] = review.output.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     let port: String = lines.first ?? ""
-    if service.cluster != old?.cluster { obstacle = lines.dropFirst().first }
+    // The rules of a running service are in effect already, also if a major upgrade has copied them.
+    let obstacles: ArraySlice<String> = lines.dropFirst().prefix(old == nil ? 2 : 1)
+    if service.cluster != old?.cluster { obstacle = obstacles.first { !$0.isEmpty } }
     if (service.cluster, service.ports) != (old?.cluster, old?.ports), !service.ports.isEmpty,
       !service.ports.map(String.init).contains(port)
     {
