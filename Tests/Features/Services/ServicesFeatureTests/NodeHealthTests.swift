@@ -42,7 +42,8 @@ import Testing
     ("/replica /replica/ /replica?", "n2 n3"), ("/read-only /health /healthz", "n1 n2 n3"),
     ("/sync /synchronous /quorum", "n2"), ("/async /asynchronous", "n3"),
     ("/read-only-sync /read-only-synchronous /read-only-quorum", "n1 n2"), ("/liveness", "n1 n2 n3 n4"),
-    ("/readiness /readiness?lag=junk", "n1 n2"), ("/readiness?lag=2MB /readiness?mode=write", "n1 n2 n3"),
+    ("/readiness", "n1 n2"), ("/readiness?lag=junk /read-only?lag=junk", "n1"),
+    ("/readiness?lag=2MB /readiness?mode=write", "n1 n2 n3"),
     ("/async?lag=1MB", ""), ("/read-only?lag=0", "n1 n2"),
     ("/replica?replication_state=streaming /replica?replication_state= /replica?other=1", "n2 n3"),
     ("/replica?replication_state=in+archive+recovery /sync?replication_state=x", ""),
@@ -57,9 +58,10 @@ import Testing
 
   @Test(arguments: [
     ("2097152 2097152B 2048kB 2MB 2+MB 2%20MB 1.5GB .5TB 3e6 0x200000 99999999999999999999TB", "n2 n3"),
-    ("2097151 2047kB 1.99MB .001GB 0 1MB&lag=1GB", "n2"), ("1mb 1MiB MB nan", "n2 n3"),
+    ("2097151 2047kB 1.99MB .001GB 0 1MB&lag=1GB 1mb 1MiB", "n2"), ("2mb 2MiB 2048KB", "n2 n3"),
+    ("MB nan 16M 1s", ""),
   ])
-  func `read a lag in Patroni's units, and ignore an unreadable one`(_ lags: String, _ expected: String) {
+  func `read a lag with its unit, and pass no replica for an unreadable one`(_ lags: String, _ expected: String) {
     for lag in lags.split(separator: " ") { #expect(passing("/replica?lag=\(lag)") == expected, "\(lag)") }
   }
 

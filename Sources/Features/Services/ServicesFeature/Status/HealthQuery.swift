@@ -6,8 +6,10 @@ struct HealthQuery {
     case health, liveness, readiness
   }
 
+  /// Patroni's units and those of `max_lag`, in lower case.
   private static let lagUnits: [(name: String, bytes: Double)] = [
-    ("", 1), ("B", 1), ("kB", 0x1p10), ("MB", 0x1p20), ("GB", 0x1p30), ("TB", 0x1p40),
+    ("", 1), ("b", 1), ("kb", 0x1p10), ("mb", 0x1p20), ("gb", 0x1p30), ("tb", 0x1p40),
+    ("kib", 0x1p10), ("mib", 0x1p20), ("gib", 0x1p30), ("tib", 0x1p40),
   ]
 
   let check: Check
@@ -29,9 +31,12 @@ struct HealthQuery {
   /// `/readiness?mode=write` counts only the lag of receiving.
   var ignoresReplay: Bool { parameters["mode"] == "write" }
 
-  /// In bytes. Patroni sets no limit if it cannot read the value.
+  /// No replica passes then. Patroni would set no limit, and so pass a stale one.
+  var hasUnreadableLag: Bool { parameters["lag"] != nil && maxLag == nil }
+
+  /// In bytes.
   var maxLag: UInt64? {
-    guard let text: String = parameters["lag"]?.filter({ $0 != " " }) else { return nil }
+    guard let text: String = parameters["lag"]?.lowercased().filter({ $0 != " " }) else { return nil }
     for unit in Self.lagUnits where text.hasSuffix(unit.name) {
       guard let count: Double = Double(text.dropLast(unit.name.count)), count.isFinite else { continue }
       return UInt64(exactly: max(count * unit.bytes, 0).rounded()) ?? .max

@@ -69,12 +69,12 @@ package struct NodeHealth {
 
   private func takesReads(_ query: HealthQuery) -> Bool {
     let state: String? = view?.isStreaming == true ? "streaming" : nil
-    return !refusesReaders && (query.replicationState == nil || query.replicationState == state)
+    return !refusesReaders && !query.hasUnreadableLag && (query.replicationState == nil || query.replicationState == state)
       && views.isReplica(node, as: ServiceServers(service: service, role: .replica, maxLag: query.maxLag))
   }
 
   private func keepsUp(_ query: HealthQuery) -> Bool {
-    guard let view, view.role == .follower, view.isStreaming, views.leader(of: service) != nil,
+    guard let view, view.role == .follower, view.isStreaming, views.leader(of: service) != nil, !query.hasUnreadableLag,
       let unreceived: UInt64 = views.unreceivedBytes(of: node, in: service)
     else { return false }
     return unreceived + (query.ignoresReplay ? 0 : view.unreplayed ?? 0) <= query.maxLag ?? Self.usualReadyLag
