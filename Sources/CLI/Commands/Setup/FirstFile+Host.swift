@@ -116,7 +116,9 @@ extension FirstFile {
   }
 
   private static func requireManageable(_ cluster: InstalledCluster) throws {
-    if let obstacle: String = cluster.obstacle() ?? cluster.dormantTrustError { throw ChangeStatus.refused.failure(obstacle) }
+    if let obstacle: String = cluster.obstacle() ?? cluster.dormantTrustError {
+      throw ChangeStatus.refused.failure(obstacle)
+    }
     let directory: String = cluster.configuration
     if cluster.refusesSettings {
       throw ChangeStatus.refused.failure(

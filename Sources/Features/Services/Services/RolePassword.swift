@@ -11,7 +11,9 @@ package enum RolePassword {
   private static let serialCount: UInt32 = 36 * 36 * 36 * 36
 
   /// Letters and digits, as every program takes them. The generator must be a secure one.
-  package static func draw(keyID: UInt32, serial: UInt32 = 0, using generator: inout some RandomNumberGenerator) -> String {
+  package static func draw(keyID: UInt32, serial: UInt32 = 0, using generator: inout some RandomNumberGenerator)
+    -> String
+  {
     let letters: [Character] = Array("abcdefghijklmnopqrstuvwxyz0123456789")
     return Hexadecimal.text(UInt64(keyID), digits: idLength)
       + String(serialCount + serial % serialCount, radix: 36).suffix(serialLength)

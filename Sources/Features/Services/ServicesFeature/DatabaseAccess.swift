@@ -83,7 +83,9 @@ package struct DatabaseAccess: Sendable {
 
   private func access(on node: NodeName) -> DatabaseDetails.Access? { views[node, service]?.database?.access }
 
-  private var vacancy: [AccessObstacle] { views.primary(of: service) == nil ? [AccessObstacle("it has no leader")] : [] }
+  private var vacancy: [AccessObstacle] {
+    views.primary(of: service) == nil ? [AccessObstacle("it has no leader")] : []
+  }
 
   private var pause: [AccessObstacle]? {
     databases.contains { views[$0, service]?.isPaused == true }

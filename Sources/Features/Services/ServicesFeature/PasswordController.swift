@@ -50,7 +50,8 @@ struct PasswordController: AgentPart, DatabaseAccessControl, ClusterReading {
       if access.isExposedInPause {
         sources.warn(
           .serviceWarning, .service(name),
-          "service \(name): a former member knows the password of the role afloat (to replace it, run afloat resume \(name))")
+          "service \(name): a former member knows the password of the role afloat (to replace it, run afloat resume \(name))"
+        )
       }
       guard plan.cluster.keys.count == 1, access.isOutdated(key: plan.keyID) else { continue }
       let causes: [String] = access.oldPasswords(key: plan.keyID, keys: acceptedKeys).map(\.cause)

@@ -10,7 +10,8 @@ import Testing
     ("0.0.0.0/0", "localhost,192.0.2.11", true), ("198.51.100.0/24", "192.0.2.11", true),
     ("192.0.2.0/24", "localhost, 192.0.2.11", false), ("all", "*", false), ("0.0.0.0/0", "0.0.0.0", false),
   ])
-  func `is dormant unless the server listens for its clients`(source: String, addresses: String, isDormant: Bool) throws {
+  func `is dormant unless the server listens for its clients`(source: String, addresses: String, isDormant: Bool) throws
+  {
     let rule = try #require(AccessRule("host all all \(source) trust"))
     #expect(InstalledCluster.isDormant(rule, listeningOn: addresses, hasTLS: false) == isDormant)
   }

@@ -78,11 +78,13 @@ private func rejects(_ text: String, _ host: Int) -> Bool {
     ),
     ("host all all all trust\nhost replication all 127.0.0.1/32 trust\nlocal all all trust", []),
   ])
-  func `take only addresses for the role from the operator's rules, and never a method`(own: String, expected: [String]) {
+  func `take only addresses for the role from the operator's rules, and never a method`(own: String, expected: [String])
+  {
     let file = rewritten(own, top: [broad])
     let rules = AccessRules(Array(file.utf8))
     let closing = ["host replication,all afloat all reject", "local replication,all afloat reject"]
-    #expect(rules.block.dropFirst(4).starts(with: expected.map { "hostssl replication,postgres afloat \($0)" } + closing))
+    #expect(
+      rules.block.dropFirst(4).starts(with: expected.map { "hostssl replication,postgres afloat \($0)" } + closing))
     #expect(rules.configured == [broad] && rewritten(file, top: [broad]) == file)
   }
 }

@@ -32,7 +32,9 @@ struct NeededDatabase: Codable, Sendable {
 
   /// Nil on a machine without PostgreSQL, which may get it after the join.
   func obstacle(among installed: [InstalledCluster]) -> String? {
-    if let own = installed.first(where: { $0.title == cluster }) { return own.obstacle(logLevel: logLevel) ?? own.dormantTrustError }
+    if let own = installed.first(where: { $0.title == cluster }) {
+      return own.obstacle(logLevel: logLevel) ?? own.dormantTrustError
+    }
     return installed.first { ports.contains($0.port) }.map {
       "the service needs the PostgreSQL cluster \(cluster), but \($0.title) has its port \($0.port) on this machine "
         + "(install the same major version as on the members, and give its cluster that port)"

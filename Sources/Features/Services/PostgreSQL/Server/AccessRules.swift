@@ -58,7 +58,8 @@ struct AccessRules {
   func rejects(_ address: IPAddress) -> Bool {
     let admitsOthers: Bool = block.contains { $0.hasPrefix(Self.otherAddressRule) }
     return !members.contains(address)
-      && (block.contains(Self.allStrangersRule) && !admitsOthers || addresses(after: Self.strangerRule).contains(address))
+      && (block.contains(Self.allStrangersRule) && !admitsOthers
+        || addresses(after: Self.strangerRule).contains(address))
   }
 
   private func addresses(after prefix: String) -> [IPAddress] {

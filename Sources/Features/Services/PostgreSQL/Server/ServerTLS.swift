@@ -38,7 +38,8 @@ struct ServerTLS {
   /// No member checks the certificate's name or dates, because channel binding proves the server.
   private func makeKeyIfMissing() throws(HookEnd) {
     guard Files.status(of: keyFile)?.st_size ?? 0 == 0 else { return }
-    let request: String = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -sha256 -nodes -days 36500 -keyout -"
+    let request: String =
+      "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -sha256 -nodes -days 36500 -keyout -"
     let output: String = try DebianCluster.run(
       "/usr/bin/openssl", request.split(separator: " ").map(String.init) + ["-subj", "/CN=\(cluster.terms.node)"],
       within: .seconds(10))

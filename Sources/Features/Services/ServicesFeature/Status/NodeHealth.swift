@@ -69,7 +69,8 @@ package struct NodeHealth {
 
   private func takesReads(_ query: HealthQuery) -> Bool {
     let state: String? = view?.isStreaming == true ? "streaming" : nil
-    return !refusesReaders && !query.hasUnreadableLag && (query.replicationState == nil || query.replicationState == state)
+    return !refusesReaders && !query.hasUnreadableLag
+      && (query.replicationState == nil || query.replicationState == state)
       && views.isReplica(node, as: ServiceServers(service: service, role: .replica, maxLag: query.maxLag))
   }
 
