@@ -182,10 +182,16 @@ let targets: [[Target]] = [
       module("Passwords", ["CPasswords", "Kernel", "Primitives"]),
       module("HTTP2", ["CNGHTTP2", "HTTP1"], optimized: .byFunction),
       module(
+        "Probes",
+        [
+          "Control", "HTTP1", "HTTP2", "Health", "Kernel", "Patterns", "Primitives",
+          "ProxyProtocol", "TLS",
+        ], optimized: .forSize),
+      module(
         "Balancer",
         [
           "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
-          "TLS", "HTTP2", "DNS", "Templates", "Compression", "Passwords", "Cache",
+          "TLS", "HTTP2", "DNS", "Templates", "Compression", "Passwords", "Cache", "Probes",
         ], optimized: .byFunction),
       tests("CacheTests", ["Cache", "HTTP1", "Primitives", "Routing"]),
       tests("DNSTests", ["DNS", "Primitives"]),
@@ -196,7 +202,8 @@ let targets: [[Target]] = [
       tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),
       tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives", "Templates"]),
       tests(
-        "BalancerTests", ["Balancer", "Balancing", "Control", "HTTP1", "Health", "Kernel", "Primitives", "Routing"]),
+        "BalancerTests",
+        ["Balancer", "Balancing", "Control", "HTTP1", "Health", "Kernel", "Primitives", "Probes", "Routing"]),
     ]),
   layer(
     "Model",
@@ -242,7 +249,7 @@ let targets: [[Target]] = [
         "Agent",
         [
           "API", "APIModel", "AgentKit", "Control", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents",
-          "Kernel",
+          "Health", "Kernel", "Probes", "TLS",
           "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -513,7 +520,7 @@ let targets: [[Target]] = [
         "FuzzTests",
         [
           "AgentKit", "BGP", "CCurl", "Cache", "Cloud", "CloudClient", "Compression", "Control", "DNS", "DNSClient",
-          "HTTP1",
+          "HTTP1", "Health",
           "HTTP2", "Intents", "Migration", "Paths", "Primitives", "ProxyProtocol", "Routing", "RuntimeAPI", "Sites",
           "TLS",
           "Templates", "WebAPI", "Wire", "Zone", "ZoneFeature",

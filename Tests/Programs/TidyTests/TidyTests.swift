@@ -45,6 +45,10 @@ import Testing
     "Compression": ["CCodecs", "HTTP1"],
     "Cache": ["HTTP1", "Primitives", "Routing"],
     "Passwords": ["CPasswords", "Kernel", "Primitives"],
+    "Probes": [
+      "CMariaDB", "CPostgreSQL", "Control", "HTTP1", "HTTP2", "Health", "Kernel", "Patterns", "Primitives",
+      "ProxyProtocol", "TLS",
+    ],
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
@@ -68,7 +72,7 @@ import Testing
     ],
     "Balancer": [
       "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control", "TLS",
-      "Templates", "Compression", "Passwords", "Cache",
+      "Templates", "Compression", "Passwords", "Cache", "Probes",
       "HTTP2", "DNS",
     ],
     "APIModel": ["Primitives", "Control"],
@@ -77,7 +81,9 @@ import Testing
       "Succession",
     ],
     "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
-    "Agent": agentKit.union(["API", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents", "Quorum", "Wire"]),
+    "Agent": agentKit.union([
+      "API", "Cryptography", "FirewallRules", "Fitness", "Gate", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire",
+    ]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
     "ZoneFeature": agentKit.union(["Zone", "Fitness", "Intents", "Cryptography", "TLS"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
@@ -124,7 +130,7 @@ import Testing
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
     "Patterns", "Kernel", "Cryptography", "Control", "TLS", "Elector", "Balancer", "afloat-elector", "afloat-balancer",
-    "HTTP2", "Compression", "Passwords",
+    "HTTP2", "Compression", "Passwords", "Probes",
   ]
   static let modulesOfTheSystem: Set<String> = ["Glibc", "Synchronization"]
   /// Packages that a room may use beyond that.

@@ -7,7 +7,7 @@ import Kernel
 import Primitives
 import Testing
 
-@testable import Balancer
+@testable import Probes
 
 struct CheckSocketTests {
   private func listening() throws -> (raw: Int32, address: SocketAddress) {
@@ -17,9 +17,9 @@ struct CheckSocketTests {
     return (raw, SocketAddress(Endpoint(address: IPAddress("127.0.0.1")!, port: port)))
   }
 
-  private func owners(_ poller: borrowing Poller, _ sockets: CheckSockets) -> [EventToken] {
+  private func owners(_ poller: borrowing Poller, _ sockets: CheckSockets) -> [UInt64] {
     let count = poller.wait(timeout: .milliseconds(500))
-    return (0..<count).compactMap { sockets.owner(of: EventToken(rawValue: poller.event($0).token)) }
+    return (0..<count).compactMap { sockets.owner(of: poller.event($0).token) }
   }
 
   @Test func `one that was dissolved serves another server, and its peer is reset`() throws {
@@ -27,8 +27,8 @@ struct CheckSocketTests {
     defer { for raw in [first.raw, second.raw] { StreamSocket.close(raw) } }
     let poller = try Poller(capacity: 8)
     let sockets = CheckSockets()
-    let one = EventToken(.server, index: 1, generation: 1)
-    let two = EventToken(.server, index: 2, generation: 2)
+    let one = UInt64(1)
+    let two = UInt64(2)
 
     let place = sockets.connect(to: first.address, speaks: false)
     try sockets.watch(place, poller, one)
@@ -53,7 +53,7 @@ struct CheckSocketTests {
     sockets.end(place, abortively: false)
     #expect(bytes.withUnsafeMutableBufferPointer { StreamSocket.receive(next, $0.baseAddress!, 8) } == 0)
     #expect(sockets.connect(to: first.address, speaks: false) == place, "the place is free, for another socket")
-    #expect(sockets.owner(of: EventToken(.client, index: place, generation: 0)) == nil, "which is not the one before")
+    #expect(sockets.owner(of: CheckSockets.tokens.lowerBound | UInt64(place)) == nil, "which is not the one before")
   }
 
   @Test(arguments: [[], Array("hello".utf8)]) func `where no answer is expected a connection suffices`(send: [UInt8])
@@ -69,7 +69,7 @@ struct CheckSocketTests {
       check: .init(kind: .tcp(send: send, expect: [])))
     var probe = HealthProbe(server, pool, scripts: ScriptRuns(), sockets: CheckSockets())
     #expect(probe.start(now: Clock.monotonic) == nil)
-    try probe.watch(poller, EventToken(.server, index: 1))
+    try probe.watch(poller, 1)
     #expect(poller.wait(timeout: .seconds(2)) == 1)
     let outcome = probe.advance(poller.event(0).readiness, now: Clock.monotonic, ProbeMemory())
     #expect(outcome.map { "\($0)".contains("connected in") } == true)
@@ -93,14 +93,14 @@ struct CheckSocketTests {
     for _ in 0..<5 {
       var first = probe(up.address)
       #expect(first.start(now: Clock.monotonic) == nil)
-      try first.watch(poller, EventToken(.server, index: 1))
+      try first.watch(poller, 1)
       #expect(poller.wait(timeout: .seconds(2)) == 1)
       let outcome = first.advance(.allEdges, now: Clock.monotonic, ProbeMemory())
       #expect(outcome.map { "\($0)".contains("connected in") } == true)
       first.close()
       var second = probe(silent.address)
       #expect(second.start(now: Clock.monotonic) == nil)
-      try second.watch(poller, EventToken(.server, index: 2))
+      try second.watch(poller, 2)
       _ = poller.wait(timeout: .milliseconds(20))
       #expect(second.advance(.allEdges, now: Clock.monotonic, ProbeMemory()) == nil)
       second.close()

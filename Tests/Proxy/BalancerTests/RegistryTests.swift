@@ -8,6 +8,7 @@ import Synchronization
 import Testing
 
 @testable import Balancer
+@testable import Probes
 
 struct RegistryTests {
   private func configuration(

@@ -7,6 +7,7 @@ import Primitives
 import Testing
 
 @testable import Balancer
+@testable import Probes
 
 struct ScaleTests {
   private static let start = Instant(nanoseconds: 0)

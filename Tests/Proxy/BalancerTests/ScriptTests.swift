@@ -8,6 +8,7 @@ import Primitives
 import Testing
 
 @testable import Balancer
+@testable import Probes
 
 @Suite("Scripts that check servers") struct ScriptTests {
   static func line(_ parts: [UInt8]...) -> String {

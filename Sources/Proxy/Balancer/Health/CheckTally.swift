@@ -27,21 +27,3 @@ package struct CheckTally {
     }
   }
 }
-
-/// How far a check has come.
-enum CheckStage {
-  case connection
-  case handshake
-  case response(isStatusWrong: Bool)
-  case script
-
-  func result(hasPassed: Bool, isLate: Bool) -> CheckReport.Result {
-    switch self {
-    case .connection: hasPassed ? .connected : isLate ? .connectTimedOut : .connectFailed
-    case .handshake: hasPassed ? .handshakeDone : isLate ? .handshakeTimedOut : .handshakeFailed
-    case .response(let isStatusWrong):
-      hasPassed ? .passed : isStatusWrong ? .wrongStatus : isLate ? .responseTimedOut : .wrongResponse
-    case .script: hasPassed ? .scriptPassed : isLate ? .scriptTimedOut : .scriptFailed
-    }
-  }
-}

@@ -5,11 +5,12 @@ internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
+internal import Probes
 internal import Synchronization
 
 struct ControlProbes {
   /// Of the events of all these requests. The generation tells them apart.
-  static let tokenIndex: Int32 = -3
+  static let tokenIndex: Int32 = -2
   /// Further comparisons wait for a later round.
   private static let largestCount: Int = 16
 
@@ -57,7 +58,7 @@ struct ControlProbes {
     one.probe.proxiedSource = Visit.address
     var outcome: CheckOutcome? = one.probe.start(now: now)
     let token: EventToken = EventToken(.server, index: Self.tokenIndex, generation: one.generation)
-    if outcome == nil, (try? one.probe.watch(poller, token)) == nil { outcome = .notMade(nil) }
+    if outcome == nil, (try? one.probe.watch(poller, token.rawValue)) == nil { outcome = .notMade(nil) }
     running[suspect] = one
     if let outcome { end(suspect, outcome) }
     return true

@@ -5,6 +5,7 @@ internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
+internal import Probes
 
 /// A pool's settings take hundreds of bytes, so its servers share one copy.
 final class SharedPool {
@@ -97,7 +98,7 @@ struct RegisteredServer {
 
   /// Has `poller` tell under `token` when the check, which has started, has something to tell.
   mutating func watch(_ poller: borrowing Poller, _ token: EventToken) throws(SystemError) {
-    try probe.watch(poller, token)
+    try probe.watch(poller, token.rawValue)
   }
 
   /// True if a check is on its way.

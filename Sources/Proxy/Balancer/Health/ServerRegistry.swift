@@ -5,6 +5,7 @@ internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
+internal import Probes
 internal import TLS
 
 /// A change that the agent is told about.
@@ -243,9 +244,9 @@ struct ServerRegistry {
 
   /// A check's socket is ready, or scripts have ended.
   mutating func probeIsReady(_ event: PolledEvent, now: Instant) -> [ServerChange] {
-    let token = EventToken(rawValue: event.token)
-    if token.kind == .client {
-      return sockets.owner(of: token).flatMap { advanceCheck($0, event.readiness, now) }.map { [$0] } ?? []
+    if event.token != ScriptRuns.token {
+      let token: EventToken? = sockets.owner(of: event.token).map(EventToken.init)
+      return token.flatMap { advanceCheck($0, event.readiness, now) }.map { [$0] } ?? []
     }
     return scripts.takeAll().compactMap { advanceCheck(EventToken(rawValue: $0), .read, now) }
   }

@@ -6,6 +6,7 @@ internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
+internal import Probes
 
 extension ServerRegistry {
   /// Checks that have waited so long for their turn are told of.

@@ -4,6 +4,7 @@ internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
+internal import Probes
 
 /// A server as it would be with its new address.
 final class AddressTrial {
@@ -33,8 +34,6 @@ struct RunningTrial {
 extension ServerRegistry {
   /// Of the events of all trials; which one is meant is told by the generation.
   static let trialIndex: Int32 = -1
-  /// Of the event that scripts have ended, of trials and others.
-  static let scriptsIndex: Int32 = -2
 
   /// Trials whose scripts wait for others to end, and since when the first does.
   var waitingTrials: (count: Int, since: Instant) {

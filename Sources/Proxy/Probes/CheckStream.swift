@@ -11,7 +11,7 @@ final class CheckStream {
 
   init(asking message: [UInt8], isSecure: Bool, _ sockets: CheckSockets) {
     let terms = HTTP2Session.Terms(
-      streamCount: 1, headByteCount: Worker.serverHeadLimits.headByteCount, isSecure: isSecure)
+      streamCount: 1, headByteCount: ProbeMemory.headLimits.headByteCount, isSecure: isSecure)
     self.sockets = sockets
     session = HTTP2Session(.client, terms, owner: nil, sockets.hub)
     stream = session.openStream()

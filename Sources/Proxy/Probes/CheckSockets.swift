@@ -3,11 +3,13 @@
 
 internal import HTTP2
 internal import Kernel
-internal import TLS
+package import TLS
 
-final class CheckSockets {
+package final class CheckSockets {
+  /// The sockets' events have tokens in this range, which the owner of the poller leaves free.
+  package static let tokens: Range<UInt64> = 1 << 61..<1 << 62
   /// Of each family; those beyond are closed. A batch of checks may start before the previous one has ended.
-  static let largestIdleCount = 2 * ServerRegistry.largestBatch
+  static let largestIdleCount = 128
 
   private struct Place {
     var raw: Int32 = -1
@@ -16,7 +18,7 @@ final class CheckSockets {
     var generation: UInt32 = 0
     var isWatched = false
     /// Whom events are for.
-    var owner: EventToken?
+    var owner: UInt64?
   }
 
   private var places: [Place] = []
@@ -24,11 +26,11 @@ final class CheckSockets {
   private var idleV4: [Int32] = []
   private var idleV6: [Int32] = []
 
-  let vault: TLSVault
+  package let vault: TLSVault
   let wire = TLSWire()
   let hub = HTTP2Hub()
 
-  init(vault: TLSVault = TLSVault()) { self.vault = vault }
+  package init(vault: TLSVault = TLSVault()) { self.vault = vault }
 
   deinit {
     for place in places where place.raw >= 0 { StreamSocket.close(place.raw) }
@@ -69,20 +71,22 @@ final class CheckSockets {
   func descriptor(_ place: Int32) -> Int32 { places[Int(place)].raw }
 
   /// Has `poller` tell of what comes, until `end`; `owner` of those events is `token`.
-  func watch(_ place: Int32, _ poller: borrowing Poller, _ token: EventToken) throws(SystemError) {
+  func watch(_ place: Int32, _ poller: borrowing Poller, _ token: UInt64) throws(SystemError) {
     if !places[Int(place)].isWatched {
-      let own = EventToken(.client, index: place, generation: places[Int(place)].generation)
-      try poller.add(places[Int(place)].raw, .allEdges, token: own.rawValue)
+      try poller.add(places[Int(place)].raw, .allEdges, token: self.token(of: Int(place)))
       places[Int(place)].isWatched = true
     }
     places[Int(place)].owner = token
   }
 
   /// Whom an event is for; nil: for nobody any more.
-  func owner(of event: EventToken) -> EventToken? {
-    let index = Int(event.index)
-    guard places.indices.contains(index), event.isFor(places[index].generation) else { return nil }
-    return places[index].owner
+  package func owner(of event: UInt64) -> UInt64? {
+    let index = Int(UInt32(truncatingIfNeeded: event))
+    return places.indices.contains(index) && event == token(of: index) ? places[index].owner : nil
+  }
+
+  private func token(of place: Int) -> UInt64 {
+    Self.tokens.lowerBound | UInt64(places[place].generation & 0x1fff_ffff) << 32 | UInt64(place)
   }
 
   /// The check has ended. `abortively`: nothing is left that a reset could destroy.

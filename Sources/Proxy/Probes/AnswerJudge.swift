@@ -25,7 +25,7 @@ struct AnswerJudge {
       let result = padded.withUnsafeBufferPointer {
         head.parse(
           $0.baseAddress! + start, count: count - start, isHeadRequest: method == "HEAD",
-          limits: Worker.serverHeadLimits, scratch: memory.scratch)
+          limits: ProbeMemory.headLimits, scratch: memory.scratch)
       }
       switch result {
       case .incomplete: return ended ? .failure("the connection was closed before a response") : nil
@@ -107,6 +107,6 @@ struct AnswerJudge {
       step.writtenCount > 0
       ? Array(scratch[..<step.writtenCount])[...]
       : bytes[(start + step.forward.offset)..<(start + step.forward.endOffset)]
-    return (body, step.status.isEnd)
+    return (body, step.status == .end)
   }
 }

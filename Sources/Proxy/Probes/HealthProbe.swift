@@ -1,58 +1,28 @@
 // One check of one server, from connect to verdict: a small state machine on a non-blocking socket, or a script. The thread
 // that runs the checks owns the poller; this only says what came of what it was told.
 
-internal import Control
+package import Control
 internal import HTTP1
 internal import HTTP2
-internal import Health
-internal import Kernel
-internal import Patterns
-internal import Primitives
+package import Health
+package import Kernel
+package import Primitives
 internal import ProxyProtocol
 internal import TLS
 
-/// A pattern that bodies of answers are searched for; freed with its last user.
-final class BodyPattern {
-  let pattern: Pattern
-
-  /// Nil if it is none, which the settings have found out before.
-  init?(_ text: String) {
-    guard let pattern = try? Pattern(text) else { return nil }
-    self.pattern = pattern
-  }
-
-  deinit { pattern.deallocate() }
-}
-
-/// Memory of all checks of a thread, which are looked at one after the other.
-final class ProbeMemory {
-  static let readByteCount = 16 * 1024
-  let area = UnsafeMutablePointer<UInt8>.allocate(capacity: readByteCount)
-  let scratch = HeadScratch(fieldCount: Worker.serverHeadLimits.fieldCount)
-  let matcher = PatternMatcher()
-
-  deinit {
-    area.deallocate()
-    scratch.deallocate()
-    matcher.deallocate()
-  }
-}
-
-struct HealthProbe {
+package struct HealthProbe {
   /// Of an answer this much is looked at.
   static let largestAnswerByteCount = 64 * 1024
-  /// For what was killed to end.
-  private static let patience = TimeSpan.seconds(1)
 
   let kind: HealthCheckConfiguration.Kind
   /// The words of the check, without a PROXY header.
   let message: [UInt8]
   /// Of a tcp check, behind the first.
-  private let steps: [HealthCheckConfiguration.Step]
-  private var stepIndex = 0
+  let steps: [HealthCheckConfiguration.Step]
+  var stepIndex = 0
   private let proxyHeader: ProxyHeaderVersion?
   /// The client in the PROXY header. Nil: the header calls the connection our own.
-  var proxiedSource: IPAddress?
+  package var proxiedSource: IPAddress?
   let tls: ServerTLS?
   /// With the default name, if `tls` has that of `check.host`. Servers may accept only one of them, so the checks alternate
   /// until one has passed.
@@ -60,34 +30,34 @@ struct HealthProbe {
   private var usesDefaultName = true
   private var hasPassed = false
   private let speaksHTTP2: Bool
-  let timeout: TimeSpan
+  package let timeout: TimeSpan
   let address: SocketAddress
   private let pattern: BodyPattern?
-  private let scripts: ScriptRuns
+  let scripts: ScriptRuns
   private let sockets: CheckSockets
   /// What a script gets to know.
-  private let environment: [String]
+  let environment: [String]
 
   /// Among `sockets`; -1 while no check runs on a connection.
   private var place: Int32 = -1
-  private var run: ScriptRun?
-  private var session: CheckSession?
+  var run: ScriptRun?
+  var session: CheckSession?
   private var stream: CheckStream?
   /// One that was killed and may not have ended yet, and when that was.
   var killed: (run: ScriptRun, at: Instant)?
-  private(set) var deadline = Instant.distantFuture
-  private var started = Instant(nanoseconds: 0)
+  package internal(set) var deadline = Instant.distantFuture
+  var started = Instant(nanoseconds: 0)
   private var isConnected = false
   /// Header and message of the present connection.
-  private var request: [UInt8] = []
+  var request: [UInt8] = []
   private var sentCount = 0
   /// The server has closed its side.
   private var hasEnded = false
-  private var received: [UInt8] = []
+  var received: [UInt8] = []
   /// Of the response to the present check by HTTP.
-  private(set) var status: Int?
+  package private(set) var status: Int?
 
-  init(
+  package init(
     _ server: ServerConfiguration, _ pool: PoolConfiguration, _ pattern: BodyPattern? = nil, scripts: ScriptRuns,
     sockets: CheckSockets
   ) {
@@ -134,16 +104,16 @@ struct HealthProbe {
   }
 
   /// Whether both say the same, of the same server.
-  func asks(as other: HealthProbe) -> Bool {
+  package func asks(as other: HealthProbe) -> Bool {
     message == other.message && steps == other.steps && proxyHeader == other.proxyHeader && tls == other.tls
       && defaultTLS == other.defaultTLS && speaksHTTP2 == other.speaksHTTP2
   }
 
-  var isRunning: Bool { place >= 0 || run != nil }
+  package var isRunning: Bool { place >= 0 || run != nil }
 
-  var isScript: Bool { if case .script = kind { true } else { false } }
+  package var isScript: Bool { if case .script = kind { true } else { false } }
 
-  var stage: CheckStage {
+  package var stage: CheckStage {
     if isScript { return .script }
     guard isRunning, isConnected else { return .connection }
     if session?.isEstablished == false { return .handshake }
@@ -155,10 +125,10 @@ struct HealthProbe {
     }
   }
 
-  func elapsed(now: Instant) -> TimeSpan { isRunning ? now - started : .zero }
+  package func elapsed(now: Instant) -> TimeSpan { isRunning ? now - started : .zero }
 
   /// Starts a check; an outcome if it failed at once.
-  mutating func start(now: Instant) -> CheckOutcome? {
+  package mutating func start(now: Instant) -> CheckOutcome? {
     if case .script(let path) = kind { return start(path, now) }
     switch kind {
     case .http, .grpc: stream = speaksHTTP2 ? CheckStream(asking: message, isSecure: tls != nil, sockets) : nil
@@ -218,35 +188,14 @@ struct HealthProbe {
       : .failure("the response does not contain the expected data")
   }
 
-  /// One process at a time and server: one that cannot even be killed stays the only one.
-  private mutating func start(_ path: String, _ now: Instant) -> CheckOutcome? {
-    if let killed, !killed.run.isOver {
-      if Clock.monotonic - killed.at < Self.patience { return .notMade(nil) }
-      return .failure("script \(path) was killed but has not exited: it hangs in the kernel")
-    }
-    killed = nil
-    if scripts.isStuck {
-      let count = ScriptRuns.largestHangingCount
-      return .notMade("\(count) check scripts were killed but have not exited: they hang in the kernel")
-    }
-    do throws(SystemError) {
-      run = try scripts.start(path, environment: environment)
-    } catch {
-      return .notMade("script \(path) cannot be started: \(error.cause)")
-    }
-    started = now
-    deadline = now + timeout
-    return nil
-  }
-
   /// Has `poller` tell under `token` when `advance` has something to do, until `close`; of a script by way of them all.
-  func watch(_ poller: borrowing Poller, _ token: EventToken) throws(SystemError) {
+  package func watch(_ poller: borrowing Poller, _ token: UInt64) throws(SystemError) {
     guard let run else { return try sockets.watch(place, poller, token) }
-    try scripts.watch(poller, token: EventToken(.server, index: ServerRegistry.scriptsIndex).rawValue)
-    run.watch(token.rawValue)
+    try scripts.watch(poller)
+    run.watch(token)
   }
 
-  mutating func close() {
+  package mutating func close() {
     if let run {
       scripts.end(run)
       killed = run.isOver ? nil : (run, Clock.monotonic)
@@ -268,12 +217,12 @@ struct HealthProbe {
   }
 
   /// This one checks the same server from now on, with no run of its own yet: what is left of `other`'s is still the only one.
-  mutating func succeed(_ other: HealthProbe) {
+  package mutating func succeed(_ other: HealthProbe) {
     killed = other.killed
     if tls == other.tls && defaultTLS == other.defaultTLS { usesDefaultName = other.usesDefaultName }
   }
 
-  mutating func putOff(_ span: TimeSpan) { deadline = deadline + span }
+  package mutating func putOff(_ span: TimeSpan) { deadline = deadline + span }
 
   private static func noConnection(_ code: Int32) -> CheckOutcome {
     let words = StreamSocket.words(for: code)
@@ -281,7 +230,7 @@ struct HealthProbe {
   }
 
   /// The deadline has passed.
-  func timedOut() -> CheckOutcome {
+  package func timedOut() -> CheckOutcome {
     if case .script(let path) = kind {
       return .failure("script \(path) did not finish within \(Self.words(timeout))\(run?.words ?? "")")
     }
@@ -294,7 +243,7 @@ struct HealthProbe {
   }
 
   /// The socket is ready for something, or the script has ended; an outcome once there is one.
-  mutating func advance(_ readiness: Readiness, now: Instant, _ memory: ProbeMemory) -> CheckOutcome? {
+  package mutating func advance(_ readiness: Readiness, now: Instant, _ memory: ProbeMemory) -> CheckOutcome? {
     if case .script(let path) = kind { return run.flatMap { outcome($0, path, now) } }
     let descriptor = sockets.descriptor(place)
     // Where something is sent that tells as well.
@@ -335,7 +284,7 @@ struct HealthProbe {
   }
 
   /// Sends as much of the request as the socket takes; an outcome if that fails.
-  private mutating func send() -> CheckOutcome? {
+  mutating func send() -> CheckOutcome? {
     let descriptor = sockets.descriptor(place)
     while sentCount < request.count {
       let rest = request.count - sentCount
@@ -348,19 +297,6 @@ struct HealthProbe {
       isConnected = true
     }
     return nil
-  }
-
-  private func outcome(_ run: ScriptRun, _ path: String, _ now: Instant) -> CheckOutcome? {
-    guard let ending = run.ending else { return nil }
-    let (script, said) = ("script \(path)", run.words)
-    return switch ending {
-    case .ended(.exited(0)): .success("\(script) succeeded in \(Self.words(now - started))\(said)")
-    case .ended(.exited(let status)): .failure("\(script) exited with \(status)\(said)")
-    case .ended(let other): .failure("\(script) was killed by \(other.words)\(said)")
-    case .notStarted(let error) where error.isShortage: .notMade("\(script) cannot be started: \(error.cause)")
-    case .notStarted(let error): .failure("\(script) cannot be started: \(error.cause)")
-    case .printedTooMuch: .failure("\(script) printed more than \(ScriptRun.largestOutputByteCount / 1024) KiB\(said)")
-    }
   }
 
   private mutating func receive(
@@ -403,44 +339,7 @@ struct HealthProbe {
     return .failure("the response ended early or exceeds \(Self.largestAnswerByteCount / 1024) KiB")
   }
 
-  private var expected: [UInt8] {
-    if stepIndex > 0 { steps[stepIndex - 1].expect } else if case .tcp(_, let first) = kind { first } else { [] }
-  }
-
-  /// For a failure of a check with several steps.
-  private var stepWords: String { steps.isEmpty ? "" : " (at expect step \(stepIndex + 1))" }
-
-  /// Begins each step whose predecessor has its answer. An outcome if sending fails.
-  private mutating func takeSteps() -> CheckOutcome? {
-    if case .database(let database, let user) = kind {
-      for words in DatabaseGreeting(database, user: user).laterMessages(after: received).dropFirst(stepIndex) {
-        stepIndex += 1
-        request += session?.seal(words) ?? words
-      }
-    }
-    while stepIndex < steps.count, let end = Self.end(of: expected, in: received[...]) {
-      let words = steps[stepIndex].send
-      stepIndex += 1
-      // The rest of an earlier answer must not pass for the answer to new words.
-      received.removeFirst(words.isEmpty ? end : received.count)
-      if !words.isEmpty { request += session?.seal(words) ?? words }
-    }
-    return send()
-  }
-
-  private func judge(_ ended: Bool, _ now: Instant) -> CheckOutcome? {
-    if Self.contains(received[...], expected) { return .success("answered in \(Self.words(now - started))") }
-    return ended ? .failure("the response does not contain the expected data\(stepWords)") : nil
-  }
-
-  static func contains(_ bytes: ArraySlice<UInt8>, _ part: [UInt8]) -> Bool { end(of: part, in: bytes) != nil }
-
-  private static func end(of part: [UInt8], in bytes: ArraySlice<UInt8>) -> Int? {
-    guard let first = part.first else { return bytes.startIndex }
-    return bytes.indices.first { bytes[$0] == first && bytes[$0...].starts(with: part) }.map { $0 + part.count }
-  }
-
-  private static func words(_ span: TimeSpan) -> String {
+  static func words(_ span: TimeSpan) -> String {
     let microseconds = span.nanoseconds / 1_000
     if microseconds < 1_000 { return "\(microseconds) µs" }
     if microseconds < 1_000_000 { return "\(microseconds / 1_000) ms" }

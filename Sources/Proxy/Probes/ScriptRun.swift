@@ -188,9 +188,11 @@ final class ScriptRun: Sendable {
 }
 
 /// The scripts of all checks of a thread.
-final class ScriptRuns {
+package final class ScriptRuns {
+  /// Of the event that says that some runs have ended.
+  package static let token: UInt64 = 1 << 62
   /// Others wait for their turn.
-  static let largestCount = 32
+  package static let largestCount = 32
   /// Beside them so many that were killed and have not ended: processes that are stuck in the kernel, with a thread of ours each.
   static let largestHangingCount = 128
   /// For those that are killed at the very end.
@@ -202,7 +204,9 @@ final class ScriptRuns {
   /// Until nothing is left of them: a process may be in the kernel's hands for a while.
   private var killed: [ScriptRun] = []
 
-  var hasRoom: Bool { runningCount < Self.largestCount }
+  package init() {}
+
+  package var hasRoom: Bool { runningCount < Self.largestCount }
   /// No script is started until some of those that were killed have ended.
   var isStuck: Bool { killed.count >= Self.largestHangingCount }
 
@@ -214,15 +218,15 @@ final class ScriptRuns {
     return run
   }
 
-  /// Has `poller` tell under `token` when some have ended: `takeAll` says which.
-  func watch(_ poller: borrowing Poller, token: UInt64) throws(SystemError) {
+  /// Has `poller` tell under `Self.token` when some have ended: `takeAll` says which.
+  func watch(_ poller: borrowing Poller) throws(SystemError) {
     if isWatched { return }
-    try poller.add(try board.get().wakeUp.descriptor.raw, .read, token: token)
+    try poller.add(try board.get().wakeUp.descriptor.raw, .read, token: Self.token)
     isWatched = true
   }
 
   /// The tokens of those that have an ending.
-  func takeAll() -> [UInt64] { (try? board.get().takeAll()) ?? [] }
+  package func takeAll() -> [UInt64] { (try? board.get().takeAll()) ?? [] }
 
   /// Nobody waits for this run any more. What is left of it is killed.
   func end(_ run: ScriptRun) {
@@ -232,45 +236,15 @@ final class ScriptRuns {
     killed.append(run)
   }
 
-  func reap() { if !killed.isEmpty { killed.removeAll { $0.isOver } } }
+  package func reap() { if !killed.isEmpty { killed.removeAll { $0.isOver } } }
 
   /// Returns when those that were killed have ended, or after a moment.
-  func waitForEnds() {
+  package func waitForEnds() {
     let deadline = Clock.monotonic + Self.patience
     reap()
     while !killed.isEmpty, Clock.monotonic < deadline {
       Threads.sleep(.milliseconds(1))
       reap()
     }
-  }
-}
-
-/// Servers whose checks wait until a script may run, in the order in which they came.
-struct ScriptTurns {
-  private var waiting: [(index: Int, since: Instant)] = []
-  private var first = 0
-
-  var count: Int { waiting.count - first }
-  /// Since when the first has waited.
-  var waitingSince: Instant? { first < waiting.count ? waiting[first].since : nil }
-
-  mutating func append(_ index: Int, _ now: Instant) { waiting.append((index, now)) }
-
-  mutating func next() -> Int? {
-    guard first < waiting.count else { return nil }
-    defer {
-      first += 1
-      // What was taken is dropped in large parts, not one by one.
-      if first >= 64 && first * 2 >= waiting.count {
-        waiting.removeFirst(first)
-        first = 0
-      }
-    }
-    return waiting[first].index
-  }
-
-  mutating func keep(_ isWanted: (Int) -> Bool) {
-    waiting = waiting[first...].filter { isWanted($0.index) }
-    first = 0
   }
 }
