@@ -54,9 +54,7 @@ package struct DatabaseGreeting {
   private var stranger: CheckOutcome { .failure("the server does not speak the \(database.rawValue) protocol") }
 
   private func refusal(_ text: ArraySlice<UInt8>) -> CheckOutcome {
-    .failure(
-      "\(database.rawValue) says: "
-        + String(decoding: text.prefix(160).filter { (32...126).contains($0) }, as: UTF8.self))
+    .failure("\(database.rawValue) says: \(Excerpt.of(text))")
   }
 
   private func redis(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {

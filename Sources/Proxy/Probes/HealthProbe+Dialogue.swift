@@ -32,7 +32,14 @@ extension HealthProbe {
 
   func judge(_ ended: Bool, _ now: Instant) -> CheckOutcome? {
     if Self.contains(received[...], expected) { return .success("answered in \(Self.words(now - started))") }
-    return ended ? .failure("the response does not contain the expected data\(stepWords)") : nil
+    if !ended { return nil }
+    return received.isEmpty ? .failure("the connection was closed before a response\(stepWords)") : unexpected(received[...])
+  }
+
+  /// Any word that the check sends may be a password, except the command at the start of a step.
+  func unexpected(_ response: ArraySlice<UInt8>) -> CheckOutcome {
+    let sent: [ArraySlice<UInt8>] = ([message] + steps.map(\.send)).flatMap { $0.split { $0 <= 32 }.dropFirst() }
+    return .failure("unexpected response\(stepWords): \(Excerpt.of(response, hiding: sent))")
   }
 
   static func contains(_ bytes: ArraySlice<UInt8>, _ part: [UInt8]) -> Bool { end(of: part, in: bytes) != nil }

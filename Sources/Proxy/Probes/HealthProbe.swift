@@ -183,9 +183,8 @@ package struct HealthProbe {
     if count < 0 {
       return StreamSocket.isRefused(Int32(count)) ? .failure("port unreachable") : Self.noConnection(Int32(-count))
     }
-    return Self.contains(ArraySlice(UnsafeBufferPointer(start: memory.area, count: count)), expected)
-      ? .success("answered in \(Self.words(now - started))")
-      : .failure("the response does not contain the expected data")
+    let response: ArraySlice<UInt8> = ArraySlice(Text(start: memory.area, count: count))
+    return Self.contains(response, expected) ? .success("answered in \(Self.words(now - started))") : unexpected(response)
   }
 
   /// Has `poller` tell under `token` when `advance` has something to do, until `close`; of a script by way of them all.
@@ -237,6 +236,11 @@ package struct HealthProbe {
     if case .udp(_, nil) = kind { return .success("no ICMP error within \(Self.words(timeout))") }
     if isConnected, session?.isEstablished == false {
       return .silence("no TLS handshake within \(Self.words(timeout))")
+    }
+    if !received.isEmpty {
+      if case .tcp = kind { return unexpected(received[...]) }
+      let known: String = status.map { "status \($0), but " } ?? ""
+      return .silence("\(known)the response is incomplete after \(Self.words(timeout))")
     }
     return .silence(
       "\(isConnected ? "no response" : "no connection") within \(Self.words(timeout))\(isConnected ? stepWords : "")")
