@@ -231,6 +231,7 @@ package enum ConfigurationSummary {
     case .http(let path, let method, _, _): "checked by \(method) \(path) every \(Quantities.text(check.every))"
     case .database(let database, _): "checked by a \(database.rawValue) greeting every \(Quantities.text(check.every))"
     case .udp: "checked by udp every \(Quantities.text(check.every))"
+    case .dns: "checked by a DNS query every \(Quantities.text(check.every))"
     case .grpc: "checked by gRPC every \(Quantities.text(check.every))"
     case .script(let path): "checked by the script \(path) every \(Quantities.text(check.every))"
     }

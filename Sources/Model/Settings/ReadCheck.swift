@@ -9,7 +9,7 @@ extension Reader {
   private static let shortest = TimeSpan.milliseconds(10)
   /// Between two runs of a script.
   private static let shortestOfScripts = TimeSpan.milliseconds(100)
-  private static let kinds = ["http", "tcp", "script", "grpc", "mysql", "postgresql", "redis", "udp"]
+  private static let kinds = ["http", "tcp", "script", "grpc", "mysql", "postgresql", "redis", "udp", "dns"]
   private static let ofHTTP = ["method", "host", "expect", "headers"]
   private static let checkShape = "{http: /healthz}, {script: PATH}, tcp or none"
   private static let udpShape = "{udp: {send: PING, expect: PONG}}"
@@ -31,6 +31,7 @@ extension Reader {
         add(field.position, "\(field.path): udp needs a datagram to send", "for instance \(Self.udpShape)")
         return nil
       }
+      if field.text == "dns" { return HealthCheckConfiguration(kind: .dns(name: nil)) }
       if field.text == "grpc" { return HealthCheckConfiguration(kind: .grpc(service: "")) }
       if let database = field.text.flatMap(HealthCheckConfiguration.Database.init) {
         return HealthCheckConfiguration(kind: .database(database, user: nil))
@@ -65,7 +66,7 @@ extension Reader {
         add(option.keyPosition, "\"\(key)\" is valid only in an http check", remedy)
       }
     }
-    if let name = named.first, ["script", "udp"].contains(name), let tls = fields["tls"] {
+    if let name = named.first, ["script", "udp", "dns"].contains(name), let tls = fields["tls"] {
       add(tls.keyPosition, "\"tls\" has no meaning in a \(name) check", "remove it")
     }
     // With `tls` alone, the check is the connection and its handshake.
@@ -82,6 +83,7 @@ extension Reader {
       case "script": fields["script"].flatMap { scriptCheck($0) }
       case "tcp": tcpCheck(fields["tcp"], &laterSteps)
       case "udp": fields["udp"].flatMap(udpCheck)
+      case "dns": fields["dns"].flatMap(dnsCheck)
       default: fields[name].flatMap(databaseCheck)
       }
     guard let kind else { return nil }
@@ -115,7 +117,7 @@ extension Reader {
 
   private func databaseCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
     guard let database = HealthCheckConfiguration.Database(rawValue: field.name) else { return nil }
-    if field.isEmpty || ["yes", "true", "on"].contains(field.word?.lowercased()) {
+    if field.turnsOn {
       return .database(database, user: nil)
     }
     guard database != .redis else {
@@ -130,13 +132,25 @@ extension Reader {
     return .database(database, user: user)
   }
 
+  private func dnsCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
+    if field.turnsOn { return .dns(name: nil) }
+    let labels: [Substring] = field.text?.split(separator: ".") ?? []
+    guard let name: String = field.text, name.utf8.count <= 253, !labels.isEmpty, !name.hasPrefix("."),
+      name.split(separator: ".", omittingEmptySubsequences: false).dropLast().allSatisfy({ !$0.isEmpty }),
+      labels.allSatisfy({ $0.utf8.count <= 63 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) } })
+    else {
+      wrongType(field, "yes or a DNS name", example: "www.example.org")
+      return nil
+    }
+    return .dns(name: name)
+  }
+
   private func scriptCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
     absolutePath(field, example: Self.scriptExample).map { .script(path: $0) }
   }
 
   private func grpcCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
-    // As with `tcp: yes`, the word only turns the check on.
-    if field.isEmpty || ["yes", "true", "on"].contains(field.word?.lowercased()) { return .grpc(service: "") }
+    if field.turnsOn { return .grpc(service: "") }
     guard let name = field.text, name.isEmpty || HTTPWords.isVisible(name), name.utf8.count <= 255 else {
       wrongType(field, "the name of a gRPC service, or \"\" for the whole server", example: "shop.Orders")
       return nil
@@ -331,4 +345,9 @@ extension Reader {
     }
     return first...last
   }
+}
+
+extension Field {
+  /// As in `grpc: yes`, the value only chooses the kind of a check.
+  var turnsOn: Bool { isEmpty || ["yes", "true", "on"].contains(word?.lowercased()) }
 }

@@ -62,7 +62,7 @@ extension Reader {
     if listener.bind.contains(where: \.isUDP), field["check"] == nil {
       refuse(
         nil, "uses UDP, but the pool has only the default TCP check",
-        "set `check`, for instance {udp: {send: ping, expect: pong}} or {http: /up, port: 8080}")
+        "set `check`, for instance dns, {udp: {send: ping, expect: pong}} or {http: /up, port: 8080}")
     }
     // An IPv4 packet can have an IPv6 next hop, but not the reverse. The tunnel to a member carries both.
     if let bind = listener.bind.first(where: { $0.endpoint.address.family == .v6 }),

@@ -87,7 +87,8 @@ package struct HealthProbe {
     }
     switch check.kind {
     case .none, .script: message = []
-    case .tcp(let send, _), .udp(let send, _): message = send
+    case .tcp(let send, _): message = send
+    case .udp, .dns: message = check.kind.datagram?.send ?? []
     case .database(let database, let user): message = DatabaseGreeting(database, user: user).message
     case .grpc(let service):
       message = GRPCHealth.request(
@@ -132,7 +133,7 @@ package struct HealthProbe {
     if case .script(let path) = kind { return start(path, now) }
     switch kind {
     case .http, .grpc: stream = speaksHTTP2 ? CheckStream(asking: message, isSecure: tls != nil, sockets) : nil
-    case .udp: return sendDatagram(now)
+    case .udp, .dns: return sendDatagram(now)
     case .none, .tcp, .script, .database: break
     }
     let message = stream?.frames() ?? message
@@ -184,6 +185,9 @@ package struct HealthProbe {
       return StreamSocket.isRefused(Int32(count)) ? .failure("port unreachable") : Self.noConnection(Int32(-count))
     }
     let response: ArraySlice<UInt8> = ArraySlice(Text(start: memory.area, count: count))
+    if case .dns(let name) = kind {
+      return DNSReply.outcome(of: response, to: message, name: name, took: Self.words(now - started))
+    }
     return Self.contains(response, expected) ? .success("answered in \(Self.words(now - started))") : unexpected(response)
   }
 
@@ -268,6 +272,7 @@ package struct HealthProbe {
     switch kind {
     case .none, .script: return .success("not checked")
     case .udp(_, let expect): return receiveDatagram(with: expect ?? [], now, memory)
+    case .dns: return receiveDatagram(with: [], now, memory)
     case .tcp: return receive(readiness, memory) { probe, ended in probe.judge(ended, now) }
     case .database(let database, let user):
       return receive(readiness, memory) { probe, ended in

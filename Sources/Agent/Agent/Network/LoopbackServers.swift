@@ -94,8 +94,7 @@ actor LoopbackServers: AgentPart {
       // Afloat itself decides where a service's program listens.
       guard let settings: PoolConfiguration = pools.first(where: { $0.name == pool.name }), settings.ofService == nil
       else { continue }
-      var isUDP: Bool = false
-      if case .udp = settings.check.kind { isUDP = true }
+      let isUDP: Bool = settings.check.kind.datagram != nil
       for (index, server) in pool.servers.enumerated() where server.state == .down {
         let ports: [UInt16] = [settings.check.port, server.endpoint.port].compactMap { $0 }
         let targets: [Target] = ports.map {

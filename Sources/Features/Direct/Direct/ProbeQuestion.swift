@@ -52,7 +52,7 @@ struct ProbePlan: Sendable {
     for (vip, binds) in Dictionary(grouping: binds, by: \.endpoint.address) {
       let checked: Endpoint = Endpoint(address: vip, port: port)
       var drawsResponse: Bool = false
-      if case .udp(let send, let expect) = check.kind, send.count <= Self.maximumPayloadByteCount,
+      if let (send, expect) = check.kind.datagram, send.count <= Self.maximumPayloadByteCount,
         binds.contains(DirectListener.Bind(checked, isUDP: true))
       {
         if expect == nil {
