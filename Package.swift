@@ -132,6 +132,7 @@ let targets: [[Target]] = [
       .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
       .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
       .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
+      .target(name: "CMariaDB", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CExpat", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CLDNS", linkerSettings: [.linkedLibrary("dl")]),
@@ -184,7 +185,7 @@ let targets: [[Target]] = [
       module(
         "Probes",
         [
-          "Control", "HTTP1", "HTTP2", "Health", "Kernel", "Patterns", "Primitives",
+          "CMariaDB", "CPostgreSQL", "Control", "HTTP1", "HTTP2", "Health", "Kernel", "Patterns", "Primitives",
           "ProxyProtocol", "TLS",
         ], optimized: .forSize),
       module(

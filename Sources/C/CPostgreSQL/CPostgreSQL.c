@@ -1,11 +1,13 @@
 #include "CPostgreSQL.h"
 
 #include <dlfcn.h>
+#include <poll.h>
 #include <pthread.h>
 #include <string.h>
+#include <time.h>
 
 // From libpq-fe.h; they have not changed since version 7.
-enum { connection_ok = 0, empty_query = 0, command_ok = 1, tuples_ok = 2, sql_state = 'C' };
+enum { connection_ok = 0, empty_query = 0, command_ok = 1, tuples_ok = 2, sql_state = 'C', polling_reading = 1, polling_writing = 2 };
 
 static struct {
   afloat_pq_connection *(*connect)(const char *);
@@ -22,6 +24,13 @@ static struct {
   char *(*value)(const afloat_pq_result *, int, int);
   int (*is_null)(const afloat_pq_result *, int, int);
   char *(*encrypt)(afloat_pq_connection *, const char *, const char *, const char *);
+  afloat_pq_connection *(*start)(const char *const *, const char *const *, int);
+  int (*connect_more)(afloat_pq_connection *);
+  int (*socket)(const afloat_pq_connection *);
+  int (*send)(afloat_pq_connection *, const char *);
+  int (*consume)(afloat_pq_connection *);
+  int (*is_busy)(afloat_pq_connection *);
+  afloat_pq_result *(*result)(afloat_pq_connection *);
   void (*free)(void *);
 } pq;
 
@@ -40,6 +49,10 @@ static const char *load(void) {
       {(void **)&pq.rows, "PQntuples"},            {(void **)&pq.columns, "PQnfields"},
       {(void **)&pq.value, "PQgetvalue"},          {(void **)&pq.is_null, "PQgetisnull"},
       {(void **)&pq.error_field, "PQresultErrorField"},
+      {(void **)&pq.start, "PQconnectStartParams"}, {(void **)&pq.connect_more, "PQconnectPoll"},
+      {(void **)&pq.socket, "PQsocket"},           {(void **)&pq.send, "PQsendQuery"},
+      {(void **)&pq.consume, "PQconsumeInput"},    {(void **)&pq.is_busy, "PQisBusy"},
+      {(void **)&pq.result, "PQgetResult"},
       {(void **)&pq.encrypt, "PQencryptPasswordConn"}, {(void **)&pq.free, "PQfreemem"},
   };
   for (unsigned index = 0; index < sizeof calls / sizeof *calls; index++) {
@@ -68,6 +81,39 @@ const char *afloat_pq_error(const afloat_pq_connection *connection) { return pq.
 afloat_pq_result *afloat_pq_exec(afloat_pq_connection *connection, const char *statement) {
   return pq.exec(connection, statement);
 }
+
+static long long milliseconds_now(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
+
+// False at the deadline, or once the connection has no socket.
+static int await_socket(afloat_pq_connection *connection, short events, long long deadline) {
+  struct pollfd one = {pq.socket(connection), events, 0};
+  for (long long left; one.fd >= 0 && (left = deadline - milliseconds_now()) > 0;)
+    if (poll(&one, 1, (int)left) > 0) return 1;
+  return 0;
+}
+
+afloat_pq_connection *afloat_pq_connect_within(const char *const *keywords, const char *const *values, int milliseconds) {
+  long long deadline = milliseconds_now() + milliseconds;
+  afloat_pq_connection *connection = pq.start(keywords, values, 0);
+  int wanted = polling_writing;
+  while ((wanted == polling_reading || wanted == polling_writing) &&
+         await_socket(connection, wanted == polling_reading ? POLLIN : POLLOUT, deadline))
+    wanted = pq.connect_more(connection);
+  return connection;
+}
+
+afloat_pq_result *afloat_pq_exec_within(afloat_pq_connection *connection, const char *statement, int milliseconds) {
+  long long deadline = milliseconds_now() + milliseconds;
+  if (!pq.send(connection, statement)) return 0;
+  while (pq.is_busy(connection))
+    if (!await_socket(connection, POLLIN, deadline) || !pq.consume(connection)) return 0;
+  return pq.result(connection);
+}
+
 void afloat_pq_clear(afloat_pq_result *result) { pq.clear(result); }
 int afloat_pq_is_good(const afloat_pq_result *result) {
   int status = pq.result_status(result);

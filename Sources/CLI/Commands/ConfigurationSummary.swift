@@ -230,6 +230,8 @@ package enum ConfigurationSummary {
     case .tcp: "checked by tcp every \(Quantities.text(check.every))"
     case .http(let path, let method, _, _): "checked by \(method) \(path) every \(Quantities.text(check.every))"
     case .database(let database, _): "checked by a \(database.rawValue) greeting every \(Quantities.text(check.every))"
+    case .login(let login):
+      "checked by a \(login.database.rawValue) login\(login.role.map { " for the role \($0.rawValue)" } ?? "") every \(Quantities.text(check.every))"
     case .udp: "checked by udp every \(Quantities.text(check.every))"
     case .dns: "checked by a DNS query every \(Quantities.text(check.every))"
     case .grpc: "checked by gRPC every \(Quantities.text(check.every))"

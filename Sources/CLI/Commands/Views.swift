@@ -169,15 +169,17 @@ package struct Views {
       ("REQUESTS", .right), ("FAILURES", .right), ("ABANDONED", .right), ("LAST CHECK", .left),
     ])
     for pool in pools {
+      let failed: Set<String> = Set(pool.failedServers.map(\.name))
       for server in pool.servers {
-        let tone: Style.Tone =
+        let tone: Style.Tone? =
           switch server.state {
           case .up, .backup: server.isOutlier ? .bad : .good
-          case .down: .bad
+          case .down: failed.contains(server.name) ? .bad : nil
           case .starting, .drain, .maint: .warning
           }
         table.add(
-          Cell("\(pool.name)/\(server.name)", .strong), Cell(address(server)), Cell(server.state.rawValue, tone),
+          Cell("\(pool.name)/\(server.name)", .strong), Cell(address(server)),
+          Cell(server.isReplica ? "replica" : server.state.rawValue, tone),
           "\(server.weight)", "\(server.connections)", "\(server.requests)", "\(server.failures)",
           Cell(server.abandoned.map { "\($0)" } ?? "-"),
           Cell(server.lastCheck.isEmpty ? "not checked" : server.lastCheck))

@@ -245,7 +245,7 @@ package struct APIServer: Codable, Equatable, Sendable {
   @OrNull package var member: String?
   /// Smoothed over some seconds; null where the balancer has not said.
   @OrNull package var requestsPerSecond: Double?
-  /// Absent unless something besides its checks keeps it out.
+  /// Absent unless something besides failed checks keeps it out.
   package var exclusion: ServerExclusion?
   /// Requests whose clients have left after waiting for a response.
   package var abandoned: UInt64?
@@ -277,6 +277,9 @@ package struct APIServer: Codable, Equatable, Sendable {
 
   package var takesNewClients: Bool { (state == .up || state == .backup) && weight > 0 }
 
+  /// It works, and is down only because its pool's check asks for the primary.
+  package var isReplica: Bool { state == .down && exclusion == .replica }
+
   /// It is ejected for its share of 5xx, but would serve again if no other server were left.
   package var isOutlier: Bool { exclusion == .ejected && (state == .up || state == .backup) }
 }
@@ -303,7 +306,7 @@ package struct APIPool: Codable, Equatable, Sendable {
   /// The servers that are down, unless the pool's check is meant to fail on that many. A drained server counts as expected.
   package var failedServers: [APIServer] {
     let down: [APIServer] = servers.filter { $0.state == .down }
-    return servers.count - down.count >= expectUp ?? .max ? [] : down
+    return servers.count - down.count >= expectUp ?? .max ? [] : down.filter { !$0.isReplica }
   }
 }
 

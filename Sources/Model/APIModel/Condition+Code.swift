@@ -57,6 +57,7 @@ extension Condition {
     case poolOnCopies = "pool_on_copies"
     case serverDown = "server_down"
     case serversDown = "servers_down"
+    case tooManyUp = "too_many_up"
     case serverFailing = "server_failing"
     case serverOutlier = "server_outlier"
     case sideOutlier = "side_outlier"

@@ -240,11 +240,13 @@ package struct ServerStatus: Equatable, Sendable {
   }
 }
 
-/// A cause besides its checks that keeps a server out of its pool.
+/// A cause besides failed checks that keeps a server out of its pool.
 package enum ServerExclusion: String, Codable, Sendable {
   /// Requests have failed there. With the state `up`, the server is an outlier by its share of 5xx.
   case ejected
   case agentUnreachable = "agent_unreachable"
+  /// The server works, but its check asks for the primary. Its state is `down`.
+  case replica
 }
 
 extension ServerStatus {

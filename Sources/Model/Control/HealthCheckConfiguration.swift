@@ -19,6 +19,7 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
     case script(path: String)
     /// A greeting that needs no password.
     case database(Database, user: String?)
+    indirect case login(DatabaseLogin)
   }
   package enum Database: String, Codable, CaseIterable, Sendable { case mysql, postgresql, redis }
   /// Of an answer to an HTTP check.

@@ -66,6 +66,7 @@ extension Configuration {
       return self[keyPath: paths].keys.filter { next[keyPath: paths][$0] != nil && before[$0] != after[$0] }.sorted()
     }
     return changed(\.passwordPositions, passwords).map { "password file \($0) changes" }
+      + changed(\.checkPasswordPositions, \.checkPasswords).map { "password file \($0) changes" }
       + changed(\.errorPagePositions, pages).map { "error page \($0) changes" }
   }
 }

@@ -99,6 +99,9 @@ package struct Configuration: Equatable, Sendable {
   package var checkScripts: [CheckScript] = []
   var errorPagePositions: [String: Position] = [:]
   var passwordPositions: [String: Position] = [:]
+  var checkPasswordPositions: [String: Position] = [:]
+  /// By path. Empty until the files are loaded.
+  var checkPasswords: [String: String] = [:]
   var addressListPositions: [String: Position] = [:]
   /// The listeners whose `forwarded.client` is the default.
   var impliedClients: Set<String> = []

@@ -97,6 +97,7 @@ package struct LoadedConfiguration: Sendable {
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
     var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys || mayLackPages, read: read)
     problems += loaded.configuration.loadPasswords(mayLackFiles: mayLackKeys, mustStart: mayLackPages, read: read)
+    problems += loaded.configuration.loadCheckPasswords(mayLackFiles: mayLackKeys, mustStart: mayLackPages, read: read)
     problems += loaded.configuration.loadAddressLists(mayLackFiles: mayLackKeys, mustStart: mayLackPages, read: read)
     loaded.keys = loaded.loadKeys(configuration.cluster?.keyFiles ?? [], besides: path, mayLackKeys, &problems, read)
     loaded.siteKeys = loaded.loadKeys(configuration.siteKeyFiles, besides: path, mayLackKeys, &problems, read)

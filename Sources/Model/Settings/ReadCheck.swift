@@ -9,7 +9,7 @@ extension Reader {
   private static let shortest = TimeSpan.milliseconds(10)
   /// Between two runs of a script.
   private static let shortestOfScripts = TimeSpan.milliseconds(100)
-  private static let kinds = ["http", "tcp", "script", "grpc", "mysql", "postgresql", "redis", "udp", "dns"]
+  private static let kinds = ["http", "tcp", "script", "grpc", "mysql", "postgresql", "redis", "udp", "dns", "galera"]
   private static let ofHTTP = ["method", "host", "expect", "headers"]
   private static let checkShape = "{http: /healthz}, {script: PATH}, tcp or none"
   private static let udpShape = "{udp: {send: PING, expect: PONG}}"
@@ -31,6 +31,7 @@ extension Reader {
         add(field.position, "\(field.path): udp needs a datagram to send", "for instance \(Self.udpShape)")
         return nil
       }
+      if field.text == "galera" { return galeraCheck(nil).map(HealthCheckConfiguration.init) }
       if field.text == "dns" { return HealthCheckConfiguration(kind: .dns(name: nil)) }
       if field.text == "grpc" { return HealthCheckConfiguration(kind: .grpc(service: "")) }
       if let database = field.text.flatMap(HealthCheckConfiguration.Database.init) {
@@ -84,6 +85,7 @@ extension Reader {
       case "tcp": tcpCheck(fields["tcp"], &laterSteps)
       case "udp": fields["udp"].flatMap(udpCheck)
       case "dns": fields["dns"].flatMap(dnsCheck)
+      case "galera": galeraCheck(fields["galera"])
       default: fields[name].flatMap(databaseCheck)
       }
     guard let kind else { return nil }
@@ -95,6 +97,9 @@ extension Reader {
       if flag(self.fields(tls, Keys(["verify"]), shape: "{verify: no}")?["verify"]) == false { check.verifies = false }
     } else {
       check.usesTLS = flag(fields["tls"])
+    }
+    if check.login?.needsLibrary == true, check.usesTLS == true, let tls = fields["tls"] {
+      add(tls.keyPosition, "\"tls\" has no meaning in a \(name) login", "remove it; the login uses TLS if the server offers it")
     }
     if case .udp(_, nil) = kind {
       // A host's ports share one ICMP error a second. Quick retries would use them up, and a closed port would pass.
@@ -113,23 +118,6 @@ extension Reader {
     }
     add(host.keyPosition, "\(field.path) cannot set Host", "use the check's key `host`")
     return []
-  }
-
-  private func databaseCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
-    guard let database = HealthCheckConfiguration.Database(rawValue: field.name) else { return nil }
-    if field.turnsOn {
-      return .database(database, user: nil)
-    }
-    guard database != .redis else {
-      wrongType(field, "yes", example: "{redis: yes, every: 1s}")
-      return nil
-    }
-    guard let fields = self.fields(field, Keys(["user"]), shape: "{user: checker}") else { return nil }
-    let user = text(fields["user"], "the name of a user", example: "checker")
-    if let user, user.utf8.count > 63 || !HTTPWords.isFieldValue(user) {
-      add(field.position, "\(field.path).user is not a valid name", "use at most 63 printable ASCII characters")
-    }
-    return .database(database, user: user)
   }
 
   private func dnsCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {

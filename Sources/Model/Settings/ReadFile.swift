@@ -89,6 +89,7 @@ extension Reader {
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions
     configuration.passwordPositions = passwordPositions
+    configuration.checkPasswordPositions = checkPasswordPositions
     configuration.addressListPositions = addressListPositions
     configuration.impliedClients = references.impliedClients
     configuration.routePositions = references.routePositions

@@ -85,6 +85,7 @@ extension Reader {
     if case .script(let path) = check.kind, let position = fields["check"]?.position {
       references.checkScripts.append(.init(pool: name, path: path, position: position))
     }
+    checkLogin(of: pool, at: fields["check"])
     if let retry = fields["retry"] { pool.retry = self.retry(retry) }
     if let span = duration(fields["sticky_grace"], .zero ... .seconds(24 * 3600), example: "30s") {
       pool.stickyGrace = span

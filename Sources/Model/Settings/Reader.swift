@@ -56,6 +56,7 @@ final class Reader {
   var remarks: [String] = []
   var errorPagePositions: [String: Position] = [:]
   var passwordPositions: [String: Position] = [:]
+  var checkPasswordPositions: [String: Position] = [:]
   var addressListPositions: [String: Position] = [:]
   var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   /// The path of the configuration.

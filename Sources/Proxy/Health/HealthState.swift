@@ -41,6 +41,10 @@ package enum CheckOutcome: Equatable, Sendable {
   case failure(String)
   /// A failure in which nothing came back: the host may be gone. In words, "no answer within 1 s".
   case silence(String)
+  /// The server works, but the check asks for the primary. Like `deposed`, this is no accident, so `fall` does not apply.
+  case replica(String)
+  /// The server or its supervisors say that it must take no writes now.
+  case deposed(String)
   /// It could not be made, which says nothing of the server. In words, what this node lacks for it; nil: it was only too early.
   case notMade(String?)
 }
@@ -65,6 +69,8 @@ package struct HealthState: Sendable {
   package private(set) var streak = 0
   /// When the row of checks began from which nothing came back.
   package private(set) var silentSince = Instant(nanoseconds: .min)
+  /// The last check has found a working replica.
+  package private(set) var isReplica: Bool = false
   /// Checks in a row from which nothing came back.
   private var silentCount = 0
   /// Failures since it went down, that one included.
@@ -121,6 +127,7 @@ package struct HealthState: Sendable {
   /// Takes a check's outcome; non-nil if the verdict changed.
   package mutating func handle(_ outcome: CheckOutcome, now: Instant) -> HealthChange? {
     let succeeded: Bool
+    var fall: Int = settings.fall
     switch outcome {
     case .success(let words):
       succeeded = true
@@ -130,6 +137,8 @@ package struct HealthState: Sendable {
       succeeded = false
       silentCount = 0
       lastCheck = words
+    case .replica(let words), .deposed(let words):
+      (succeeded, fall, silentCount, lastCheck) = (false, 1, 0, words)
     case .silence(let words):
       succeeded = false
       if silentCount == 0 { silentSince = now }
@@ -140,20 +149,21 @@ package struct HealthState: Sendable {
       nextCheck = now + jittered(min(settings.fast, Self.longestPutOff))
       return nil
     }
-    let change = apply(succeeded, now)
+    isReplica = outcome == .replica(lastCheck)
+    let change = apply(succeeded, fall: fall, now)
     downCount = verdict == .down ? min(downCount + (succeeded ? 0 : 1), 32) : 0
     nextCheck = now + jittered(interval)
     return change
   }
 
-  private mutating func apply(_ succeeded: Bool, _ now: Instant) -> HealthChange? {
+  private mutating func apply(_ succeeded: Bool, fall: Int, _ now: Instant) -> HealthChange? {
     let target: HealthVerdict = succeeded ? .up : .down
     if verdict == target {
       streak = 0
       return nil
     }
     streak += 1
-    let needed = verdict == .unknown ? 1 : (succeeded ? settings.rise : settings.fall)
+    let needed = verdict == .unknown ? 1 : (succeeded ? settings.rise : fall)
     if streak < needed { return nil }
     let count = streak
     let wasUnknown = verdict == .unknown
@@ -163,14 +173,15 @@ package struct HealthState: Sendable {
     let word = succeeded ? "succeeded" : "failed"
     let which =
       wasUnknown ? "the first check \(word)" : count == 1 ? "a check \(word)" : "\(count) checks in a row \(word)"
-    return HealthChange(verdict: target, cause: "\(which): \(lastCheck)")
+    return HealthChange(verdict: target, cause: isReplica ? lastCheck : "\(which): \(lastCheck)")
   }
 
   /// What is left to wait after this check: `fast` in the middle of a change, `down` while down, else `every`. Who has just
   /// gone down is looked at sooner: a restart is over in a second or two, and others may need it.
   private var interval: TimeSpan {
     if streak > 0 { return settings.fast }
-    if verdict != .down { return settings.every }
+    // A replica may be promoted at any time.
+    if verdict != .down || isReplica { return settings.every }
     var interval = settings.fast
     for _ in 1..<max(1, downCount) where interval < settings.down { interval = interval * 2 }
     return min(interval, settings.down)

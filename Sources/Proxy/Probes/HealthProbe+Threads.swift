@@ -1,5 +1,6 @@
 // The checks that may block, and so run on a thread of their own.
 
+internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
@@ -29,10 +30,24 @@ extension HealthProbe {
     return nil
   }
 
+  /// A login ends by itself at its timeout, so an abandoned one holds up no later check.
+  mutating func start(_ login: DatabaseLogin, _ now: Instant) -> CheckOutcome? {
+    if scripts.isStuck { return .notMade("\(ScriptRuns.largestHangingCount) abandoned checks have not ended") }
+    let endpoint: Endpoint = Endpoint(address: address.address, port: address.port)
+    do throws(SystemError) {
+      run = try scripts.start(LibraryLogin(login: login, endpoint: endpoint, timeout: timeout))
+    } catch {
+      return .notMade("cannot start a login: \(error.cause)")
+    }
+    (started, deadline) = (now, now + timeout)
+    return nil
+  }
+
   func outcome(_ run: ScriptRun, _ path: String, _ now: Instant) -> CheckOutcome? {
     guard let ending = run.ending else { return nil }
     let (script, said) = ("script \(path)", run.words)
     return switch ending {
+    case .checked(let outcome): outcome
     case .ended(.exited(0)): .success("\(script) succeeded in \(Self.words(now - started))\(said)")
     case .ended(.exited(let status)): .failure("\(script) exited with \(status)\(said)")
     case .ended(let other): .failure("\(script) was killed by \(other.words)\(said)")

@@ -33,6 +33,8 @@ package struct HealthProbe {
   package let timeout: TimeSpan
   let address: SocketAddress
   private let pattern: BodyPattern?
+  private let redis: RedisQuestion?
+  private var sentinels: SentinelRound?
   let scripts: ScriptRuns
   private let sockets: CheckSockets
   /// What a script gets to know.
@@ -58,8 +60,8 @@ package struct HealthProbe {
   package private(set) var status: Int?
 
   package init(
-    _ server: ServerConfiguration, _ pool: PoolConfiguration, _ pattern: BodyPattern? = nil, scripts: ScriptRuns,
-    sockets: CheckSockets
+    _ server: ServerConfiguration, _ pool: PoolConfiguration, _ pattern: BodyPattern? = nil, redis: RedisQuestion? = nil,
+    scripts: ScriptRuns, sockets: CheckSockets
   ) {
     self.pattern = pattern
     self.scripts = scripts
@@ -85,8 +87,17 @@ package struct HealthProbe {
     } else {
       environment = []
     }
+    let login: DatabaseLogin? = check.login
+    self.redis =
+      redis
+      ?? (login?.database == .redis
+        ? RedisQuestion(login?.role == nil ? .life : .role, user: login?.user, password: login?.password?.text) : nil)
+    if let asked: DatabaseLogin.Sentinels = login?.sentinels {
+      sentinels = SentinelRound(asked, about: server, in: pool, tls: tls, scripts: scripts, sockets: sockets)
+    }
     switch check.kind {
     case .none, .script: message = []
+    case .login: message = self.redis?.message ?? []
     case .tcp(let send, _): message = send
     case .udp, .dns: message = check.kind.datagram?.send ?? []
     case .database(let database, let user): message = DatabaseGreeting(database, user: user).message
@@ -112,10 +123,18 @@ package struct HealthProbe {
 
   package var isRunning: Bool { place >= 0 || run != nil }
 
-  package var isScript: Bool { if case .script = kind { true } else { false } }
+  /// It runs on a thread of its own, so it needs room among `ScriptRuns`.
+  package var isScript: Bool {
+    switch kind {
+    case .script: true
+    case .login: redis == nil
+    default: false
+    }
+  }
 
   package var stage: CheckStage {
-    if isScript { return .script }
+    if case .script = kind { return .script }
+    if run != nil { return .response(isStatusWrong: false) }
     guard isRunning, isConnected else { return .connection }
     if session?.isEstablished == false { return .handshake }
     switch kind {
@@ -134,6 +153,12 @@ package struct HealthProbe {
     switch kind {
     case .http, .grpc: stream = speaksHTTP2 ? CheckStream(asking: message, isSecure: tls != nil, sockets) : nil
     case .udp, .dns: return sendDatagram(now)
+    case .login(let login):
+      if let unread = login.passwords.first(where: { $0.text == nil }) {
+        return .notMade("the password file \(unread.path) is unusable")
+      }
+      if login.needsLibrary { return start(login, now) }
+      sentinels?.start(now: now)
     case .none, .tcp, .script, .database: break
     }
     let message = stream?.frames() ?? message
@@ -193,6 +218,7 @@ package struct HealthProbe {
 
   /// Has `poller` tell under `token` when `advance` has something to do, until `close`; of a script by way of them all.
   package func watch(_ poller: borrowing Poller, _ token: UInt64) throws(SystemError) {
+    try sentinels?.watch(poller, token)
     guard let run else { return try sockets.watch(place, poller, token) }
     try scripts.watch(poller)
     run.watch(token)
@@ -201,8 +227,9 @@ package struct HealthProbe {
   package mutating func close() {
     if let run {
       scripts.end(run)
-      killed = run.isOver ? nil : (run, Clock.monotonic)
+      if case .script = kind { killed = run.isOver ? nil : (run, Clock.monotonic) }
     }
+    sentinels?.close()
     run = nil
     if place >= 0 {
       // Where nothing was said that could be lost, or all has been said, no end has to be waited for.
@@ -233,10 +260,13 @@ package struct HealthProbe {
   }
 
   /// The deadline has passed.
-  package func timedOut() -> CheckOutcome {
+  package func timedOut() -> CheckOutcome { sentinels?.timedOut(own: ownTimeout()) ?? ownTimeout() }
+
+  private func ownTimeout() -> CheckOutcome {
     if case .script(let path) = kind {
       return .failure("script \(path) did not finish within \(Self.words(timeout))\(run?.words ?? "")")
     }
+    if run != nil { return .silence("no response within \(Self.words(timeout))") }
     if case .udp(_, nil) = kind { return .success("no ICMP error within \(Self.words(timeout))") }
     if isConnected, session?.isEstablished == false {
       return .silence("no TLS handshake within \(Self.words(timeout))")
@@ -253,6 +283,12 @@ package struct HealthProbe {
   /// The socket is ready for something, or the script has ended; an outcome once there is one.
   package mutating func advance(_ readiness: Readiness, now: Instant, _ memory: ProbeMemory) -> CheckOutcome? {
     if case .script(let path) = kind { return run.flatMap { outcome($0, path, now) } }
+    if let run { return outcome(run, "", now) }
+    guard let sentinels else { return advanceSocket(readiness, now, memory) }
+    return sentinels.advance(now: now, memory) { advanceSocket(.read, now, memory) }
+  }
+
+  private mutating func advanceSocket(_ readiness: Readiness, _ now: Instant, _ memory: ProbeMemory) -> CheckOutcome? {
     let descriptor = sockets.descriptor(place)
     // Where something is sent that tells as well.
     if !isConnected, request.isEmpty {
@@ -278,6 +314,10 @@ package struct HealthProbe {
       return receive(readiness, memory) { probe, ended in
         DatabaseGreeting(database, user: user).outcome(
           of: probe.received, ended: ended, took: Self.words(now - probe.started))
+      }
+    case .login:
+      return receive(readiness, memory) { probe, _ in
+        probe.redis?.outcome(of: probe.received, took: Self.words(now - probe.started))
       }
     case .http, .grpc:
       let judge = AnswerJudge(kind: kind, pattern: pattern, memory: memory)

@@ -1,6 +1,7 @@
 // One run of a script that checks a server, and the book of all that run: how many may at once, and what is left of those that
 // were killed. Each runs on a thread of its own, from its start on; the thread of the checks is woken when one has ended.
 
+internal import Health
 internal import Kernel
 internal import Primitives
 internal import Synchronization
@@ -78,6 +79,8 @@ final class ScriptRun: Sendable {
     case ended(ProcessEnding)
     case printedTooMuch
     case notStarted(SystemError)
+    /// Of a login, which takes a script's place.
+    case checked(CheckOutcome)
   }
 
   private struct State {
@@ -140,6 +143,12 @@ final class ScriptRun: Sendable {
       end(.notStarted(error))
     }
     state.withLock { $0.isOver = true }
+  }
+
+  fileprivate func work(_ login: LibraryLogin) {
+    let outcome: CheckOutcome = login.run()
+    state.withLock { $0.isOver = true }
+    end(.checked(outcome))
   }
 
   private func end(_ ending: Ending) {
@@ -214,6 +223,13 @@ package final class ScriptRuns {
   func start(_ path: String, environment: [String]) throws(SystemError) -> ScriptRun {
     let run = ScriptRun(try board.get())
     try Threads.start("script") { run.work(path, environment) }
+    runningCount += 1
+    return run
+  }
+
+  func start(_ login: LibraryLogin) throws(SystemError) -> ScriptRun {
+    let run: ScriptRun = ScriptRun(try board.get())
+    try Threads.start("login") { run.work(login) }
     runningCount += 1
     return run
   }

@@ -13,7 +13,7 @@ extension APISources {
     let spares = poolsInUse.subtracting(configuration.statisticsPools).sorted().compactMap {
       name -> (name: String, spare: Int)? in
       let line = configuration.pools.standIns(behind: name)
-      guard let own = line.first, own.ofService == nil, own.expectUp == nil,
+      guard let own = line.first, own.ofService == nil, own.mostPassing == nil,
         configuration.dns?.detours.contains(where: { $0.via == name }) != true
       else { return nil }
       let working = line.flatMap { shown[$0.name]?.servers ?? [] }.filter { $0.takesNewClients || $0.state == .backup }

@@ -35,6 +35,7 @@ extension Verdict {
       }
       judgeFailingServers(of: pool)
       judgeErrors(of: pool)
+      judgeSurplus(of: pool)
       let down = pool.failedServers
       if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
         add(
@@ -94,6 +95,19 @@ extension Verdict {
         "server \(pool.name)/\(name) fails requests (\(cause)), but stays in use because too few other servers of its pool work"
       )
     }
+  }
+
+  /// Only a server's last check counts, because a former primary stays up until `fall` checks have failed.
+  private mutating func judgeSurplus(of pool: APIPool) {
+    guard let most: Int = sources.configuration.pools.first(where: { $0.name == pool.name })?.mostPassing,
+      let servers: [ServerStatus] = sources.view.balancer?.pools.first(where: { $0.name == pool.name })?.servers
+    else { return }
+    let passing: [String] = servers.filter { $0.passedAt != nil && $0.state != .maint }.map(\.name)
+    guard passing.count > most else { return }
+    add(
+      .tooManyUp, .pool(pool.name),
+      "\(passing.count) servers of pool \(pool.name) pass its check, but it expects \(most): \(passing.shortList)",
+      remedy: "check the servers' roles, or raise expect_up")
   }
 
   private mutating func judgeErrors(of pool: APIPool) {

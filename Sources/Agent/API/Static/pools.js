@@ -14,21 +14,24 @@ const SEARCH = "Find a server";
 const HEADINGS = ["Server", "State", "#Req/s", "#5xx", "#Mean", "#In use", "Actions"];
 
 function assess(page, pool) {
+  const isAsExpected = pool.servers.filter((server) => server.state !== "down").length >= (pool.expect_up ?? Infinity);
   const all = pool.servers.map((server) => {
     const figures = page.feed.traffic.of(`${pool.name}/${server.name}`);
     const isFailing = figures?.isFailing || server.exclusion === "ejected";
     const state = toneOf(server.state) === "good" && isFailing ? "failing" : server.state;
-    return { ...server, figures, state, tone: toneOf(state) };
+    if (state === "down" && server.exclusion === "replica") return { ...server, figures, state: "replica", tone: "good" };
+    return { ...server, figures, state, tone: state === "down" && isAsExpected ? "good" : toneOf(state) };
   });
   const servers = worstFirst(all, (server) => server.tone);
   const found = matching(page, SEARCH, servers, (one) => `${pool.name}/${one.name} ${one.address} ${one.state} ${one.last_check}`);
   return { name: pool.name, servers, found, tone: servers[0]?.tone ?? "warn" };
 }
 
-function stateCells(pool, { state, weight, figures, last_check, exclusion }) {
+function stateCells(pool, { state, tone, weight, figures, last_check, exclusion }) {
   const isWeighted = weight === 0 || pool.servers.some((other) => other.weight !== weight);
   return [
-    [stateMark(state), (exclusion || ["down", "starting"].includes(state)) && note(last_check), isWeighted && note(`weight ${weight}`)],
+    [tone === toneOf(state) ? stateMark(state) : mark("idle", state),
+      (exclusion || ["down", "starting"].includes(state)) && note(last_check), isWeighted && note(`weight ${weight}`)],
     rate(figures?.rate), percent(figures?.errorShare), milliseconds(figures?.mean), figures ? count(figures.connections) : NOTHING,
   ];
 }

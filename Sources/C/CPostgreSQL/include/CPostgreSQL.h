@@ -1,4 +1,4 @@
-// The few calls of libpq that hooks need. The library is loaded when it is asked for: it comes with PostgreSQL, and a node without one
+// The few calls of libpq that hooks and checks need. The library is loaded when it is asked for: it comes with PostgreSQL, and a node without one
 // does without.
 #pragma once
 
@@ -14,6 +14,9 @@ int afloat_pq_is_connected(const afloat_pq_connection *);
 const char *afloat_pq_error(const afloat_pq_connection *);
 
 afloat_pq_result *afloat_pq_exec(afloat_pq_connection *, const char *statement);
+// The same two calls with a limit in milliseconds. The keywords and values end with nil. A late statement has no result.
+afloat_pq_connection *afloat_pq_connect_within(const char *const *keywords, const char *const *values, int milliseconds);
+afloat_pq_result *afloat_pq_exec_within(afloat_pq_connection *, const char *statement, int milliseconds);
 void afloat_pq_clear(afloat_pq_result *);
 int afloat_pq_is_good(const afloat_pq_result *);
 const char *afloat_pq_result_error(const afloat_pq_result *);

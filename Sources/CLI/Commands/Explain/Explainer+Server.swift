@@ -79,6 +79,7 @@ extension Explainer {
       return ["it was ejected after failed requests; it returns after the ejection period if its health checks pass"]
     case .down where server.exclusion == .agentUnreachable:
       return ["it returns when its agent is reachable again (see afloat explain node \(server.member ?? server.name))"]
+    case .down where server.isReplica: return ["it is a working replica, and gets clients once it is the primary"]
     case .down where rule.checked:
       return [
         "it comes up after \(Words.count(rule.rise, "passed check")) in a row (checked every \(span(rule.downMilliseconds)))"

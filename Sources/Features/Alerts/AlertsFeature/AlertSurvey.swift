@@ -144,7 +144,7 @@ package struct AlertSurvey {
     return usedPools.flatMap { pool in
       let isAsExpected: Bool = pool.failedServers.isEmpty
       let absent: [APIServer] = pool.servers.filter {
-        $0.state != .up && $0.state != .backup && !($0.state == .down && isAsExpected)
+        $0.state != .up && $0.state != .backup && !($0.state == .down && isAsExpected) && !$0.isReplica
       }
       var facts = absent.map { server -> Fact in
         let name = "\(pool.name)/\(server.name)"

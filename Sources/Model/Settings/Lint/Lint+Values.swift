@@ -134,7 +134,7 @@ extension Lint {
       reviewStep(owner, "check.tcp", send, expect)
       for step in pool.check.laterSteps { reviewStep(owner, "check.tcp", step.send, step.expect) }
     case .udp(let send, let expect): reviewStep(owner, "check.udp", send, expect ?? [])
-    case .none, .grpc, .script, .database, .dns: break
+    case .none, .grpc, .script, .database, .dns, .login: break
     }
   }
 

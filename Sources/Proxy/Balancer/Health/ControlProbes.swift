@@ -95,7 +95,7 @@ struct ControlProbes {
     let result: ServerComparison.Result? =
       switch outcome {
       case .success: .served
-      case .failure: .failed
+      case .failure, .replica, .deposed: .failed
       case .silence: .silent
       case .notMade: nil
       }

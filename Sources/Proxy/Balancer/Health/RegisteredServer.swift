@@ -132,8 +132,8 @@ struct RegisteredServer {
     return true
   }
 
-  /// A fallback pool or a sorry site is better than a server of which nothing is known yet.
-  var mayServeUnchecked: Bool { pool.whenAllDown.isError }
+  /// A fallback pool or a sorry site is better than a server of which nothing is known yet. It might also have the wrong role.
+  var mayServeUnchecked: Bool { pool.whenAllDown.isError && pool.check.login?.role == nil }
 
   /// What `status` shows, but for backups that stand by.
   var state: ServerState {
@@ -180,6 +180,7 @@ extension RegisteredServer {
 
   var exclusion: ServerExclusion? {
     if isSilent { return .agentUnreachable }
+    if health.isReplica { return .replica }
     return configuration.hasAddress && traffic.ejection != nil ? .ejected : nil
   }
 

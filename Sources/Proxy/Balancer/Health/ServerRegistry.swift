@@ -273,6 +273,7 @@ struct ServerRegistry {
     servers[index]?.passedAt = if case .success = outcome { now } else { nil }
     if case .success = outcome, let place = servers[index]?.placeOfPool() { answeredAt[place] = now }
     defer { schedule(index) }
+    let wasUp: Bool = servers[index]?.health.verdict == .up
     guard let change = servers[index]?.health.handle(outcome, now: now) else {
       if case .success = outcome, servers[index]?.applyPendingOrder() == true { return orderChange(index) }
       // Who waits for it may have somewhere to go by now.
@@ -283,6 +284,8 @@ struct ServerRegistry {
     // Checks that have seen it go down and come back know more than the failures before that.
     if change.verdict == .up { servers[index]?.traffic.restart() }
     defer { servers[index]?.isOneOfMany = false }
+    // A server that has been a replica from the start is no news.
+    if case .replica = outcome { return ServerChange(index: index, cause: change.cause, isTold: wasUp) }
     let isTold = change.verdict != .up || servers[index].map { !$0.isOneOfMany && !$0.isSilent } == true
     return ServerChange(index: index, cause: change.cause, isTold: isTold)
   }
