@@ -71,8 +71,15 @@ package final class TLSVault: Sendable {
   /// Makes the contexts of a configuration, before any worker gets it. A context stays for good: removed servers may still need it.
   package func prepare(_ configuration: BalancerConfiguration) {
     let listeners = configuration.listeners.compactMap { SecureListener($0) }
-    var wanted = Set(listeners.flatMap { [Terms.listener($0.terms), .listener($0.terms(for: ""))] })
-    for pool in configuration.pools {
+    let wanted = Set(listeners.flatMap { [Terms.listener($0.terms), .listener($0.terms(for: ""))] })
+    for terms in wanted where prepared(terms) == nil { make(terms) }
+    prepare(configuration.pools)
+  }
+
+  /// The same for the servers and the checks of pools.
+  package func prepare(_ pools: [PoolConfiguration]) {
+    var wanted: Set<Terms> = []
+    for pool in pools {
       for tls in pool.servers.map(\.tls) + [pool.discovery?.tls ?? pool.labelled?.tls]
       where tls != nil || pool.check.usesTLS == true {
         for one in [tls ?? ServerTLS(), pool.checked(tls)] { wanted.insert(.server(SecureServer(one).terms)) }

@@ -58,6 +58,7 @@ package struct ProgramSocket: Sendable {
       switch requirement.kind {
       case .process(let name): processes.contains(String(name.prefix(Self.nameLength)))
       case .script(let check): check.unit.map { cgroups.contains($0) || cgroups.contains($0 + ".service") } ?? false
+      case .check(let check): check.settings.port == endpoint.port
       default: false
       }
     }

@@ -29,6 +29,35 @@ package struct ScriptCheck: Codable, Hashable, Sendable {
   package func runsSameCommand(as other: ScriptCheck) -> Bool { path == other.path && arguments == other.arguments }
 }
 
+/// A pool's check, applied to a program on this node.
+package struct OwnCheck: Codable, Hashable, Sendable {
+  /// Its `port` is set.
+  package var settings: HealthCheckConfiguration
+  /// `dns on port 53`.
+  package let words: String
+  /// Nil unless the file names one.
+  package let address: IPAddress?
+  /// Nil outside a cluster.
+  package var memberAddress: IPAddress?
+
+  package init(_ settings: HealthCheckConfiguration, words: String, address: IPAddress?) {
+    (self.settings, self.words, self.address) = (settings, words, address)
+  }
+
+  package var endpoint: Endpoint {
+    Endpoint(address: address ?? memberAddress ?? IPAddress(v4: 0x7f00_0001), port: settings.port ?? 0)
+  }
+
+  package func hash(into hasher: inout Hasher) { hasher.combine(words) }
+
+  /// Only the agent runs the check, so no message has its settings, which may hold passwords.
+  package func encode(to encoder: any Encoder) throws { try words.encode(to: encoder) }
+
+  package init(from decoder: any Decoder) throws {
+    self.init(HealthCheckConfiguration(kind: .none), words: try String(from: decoder), address: nil)
+  }
+}
+
 package struct Requirement: Codable, Hashable, Sendable {
   package enum Kind: Codable, Hashable, Sendable {
     /// The balancer serves.
@@ -38,6 +67,7 @@ package struct Requirement: Codable, Hashable, Sendable {
     /// The interface is up and has carrier.
     case interface(String)
     case script(ScriptCheck)
+    indirect case check(OwnCheck)
     /// A process of that name runs.
     case process(String)
     /// There is a file of that path.
@@ -58,13 +88,17 @@ package struct Requirement: Codable, Hashable, Sendable {
     package var isOutside: Bool {
       switch self {
       case .balancer, .pool: false
-      case .interface, .script, .process, .file, .port, .portAtVIP: true
+      case .interface, .script, .check, .process, .file, .port, .portAtVIP: true
       }
     }
 
     /// A failure counts within this time, unless a script hangs. The balancer's checks have their own evidence.
     package var detectionTime: TimeSpan {
-      if case .script(let check) = self { check.every * Int64(check.fall + 1) } else { isOutside ? .seconds(2) : .zero }
+      switch self {
+      case .script(let check): check.every * Int64(check.fall + 1)
+      case .check(let own): own.settings.every + (own.settings.fast + own.settings.timeout) * Int64(own.settings.fall)
+      default: isOutside ? .seconds(2) : .zero
+      }
     }
 
     /// `script /usr/local/bin/uplink`.
@@ -75,6 +109,7 @@ package struct Requirement: Codable, Hashable, Sendable {
       case .interface(let name): "interface \(name)"
       // Arguments may hold passwords.
       case .script(let check): check.unit.map { "unit \($0)" } ?? "script \(check.path)"
+      case .check(let check): "check \(check.words)"
       case .port(let port): "port \(port)"
       case .portAtVIP(let port, _, _): "port \(port) at the VIP"
       case .process(let name): "process \(name)"

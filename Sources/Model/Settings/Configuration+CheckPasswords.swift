@@ -30,6 +30,7 @@ extension Configuration {
       }
     }
     for index in pools.indices { pools[index].check.setPasswords(checkPasswords) }
+    updateOwnChecks { [checkPasswords] in $0.settings.setPasswords(checkPasswords) }
     return problems
   }
 }

@@ -240,6 +240,12 @@ package struct Configuration: Equatable, Sendable {
   /// Puts this member's own interfaces in the place of the cluster's, also for the VIPs, and keeps only its site's settings.
   package mutating func localize(for node: NodeName) {
     localizeSite(of: node)
+    let address: IPAddress? = cluster?.members.first { $0.name == node }?.address
+    // The site's names are new here, and lack their passwords.
+    updateOwnChecks { [checkPasswords] in
+      $0.memberAddress = address
+      $0.settings.setPasswords(checkPasswords)
+    }
     guard let common = cluster?.interfaces, let own = cluster?.memberInterfaces[node] else { return }
     cluster?.interfaces = own
     let written = vips

@@ -5,11 +5,11 @@ import Primitives
 
 extension Reader {
   static let maximumRequirementsPerVIP = 16
-  private static let kinds = ["balancer", "pool", "interface", "script", "process", "file", "unit", "port"]
+  private static let kinds = ["balancer", "pool", "interface", "script", "process", "file", "unit", "port", "check"]
   /// Each option with the kinds that take it.
   private static let requirementOptions: KeyValuePairs<String, [String]> = [
     "every": ["script", "unit"], "timeout": ["script", "unit"], "rise": ["script", "unit"], "fall": ["script", "unit"],
-    "args": ["script"], "at_least": ["pool"], "at_vip": ["port"],
+    "args": ["script"], "at_least": ["pool"], "at_vip": ["port"], "address": ["check"],
   ]
   private static let maximumScriptArguments: Int = 32
   private static let maximumArgumentByteCount: Int = 512
@@ -69,13 +69,14 @@ extension Reader {
       return nil
     }
     if named.count > 1, let other = fields[named[1]] {
-      add(other.keyPosition, "\(item.path) has both `\(kind)` and `\(named[1])`", "write two entries, one for each")
+      let remedy: String = named == ["port", "check"] ? "move `port` into the check" : "write two entries, one for each"
+      add(other.keyPosition, "\(item.path) has both `\(kind)` and `\(named[1])`", remedy)
     }
     for (key, kinds) in Self.requirementOptions where !kinds.contains(kind) {
       guard let option = fields[key] else { continue }
       add(
         option.keyPosition, "\"\(key)\" does not apply to \(kind) requirements",
-        "remove it; it is valid only together with `\(kinds.joined(separator: "` or `"))`")
+        kind == "check" && kinds.contains("unit") ? "move it into the check" : "remove it; it is valid only together with `\(kinds.joined(separator: "` or `"))`")
     }
     let strict = flag(fields["strict"]) ?? false
     return self.kind(kind, value, fields, references).map { Requirement($0, strict: strict) }
@@ -100,6 +101,7 @@ extension Reader {
       if port == nil { wrongType(value, "a port", example: "6443 or 53/udp") }
       // `locatePorts` adds the place.
       return port.map { flag(fields["at_vip"]) == true ? .portAtVIP($0, addresses: [], interface: "") : .port($0) }
+    case "check": return ownCheck(value, fields).map { .check($0) }
     case "process": return processName(value).map { .process($0) }
     case "file": return absolutePath(value, example: Self.example(kind)).map { .file($0) }
     default:
@@ -124,6 +126,32 @@ extension Reader {
       return nil
     }
     return .pool(name, atLeast: atLeast)
+  }
+
+  private func ownCheck(_ field: Field, _ fields: Fields) -> OwnCheck? {
+    guard var settings: HealthCheckConfiguration = check(field) else { return nil }
+    let ports: [HealthCheckConfiguration.Database: UInt16] = [.mysql: 3306, .postgresql: 5432, .redis: 6379]
+    let (name, usualPort): (String, UInt16?)
+    switch settings.kind {
+    case .none, .script:
+      add(field.position, "\(field.path) must be a check over the network", "for a script, write {script: PATH} without `check`")
+      return nil
+    case .tcp: (name, usualPort) = ("tcp", nil)
+    case .udp: (name, usualPort) = ("udp", nil)
+    case .grpc: (name, usualPort) = ("grpc", nil)
+    case .dns: (name, usualPort) = ("dns", 53)
+    // The query may hold a token.
+    case .http(let path, _, _, _): (name, usualPort) = ("http \(path.prefix { $0 != "?" })", settings.usesTLS == true ? 443 : 80)
+    case .database(let database, _): (name, usualPort) = (database.rawValue, ports[database])
+    case .login(let login): (name, usualPort) = (login.role == .synced ? "galera" : login.database.rawValue, ports[login.database])
+    }
+    guard let port: UInt16 = settings.port ?? usualPort else {
+      add(field.position, "\(field.path) needs a port", "for instance {check: {tcp: yes, port: 8080}}")
+      return nil
+    }
+    settings.port = port
+    let address: IPAddress? = self.address(fields["address"], "an address of this node", example: "127.0.0.1")
+    return OwnCheck(settings, words: "\(name) on port \(port)", address: address)
   }
 
   private func scriptArguments(_ field: Field) -> [String] {
@@ -185,12 +213,27 @@ extension Reader {
     case "script": "/usr/local/bin/uplink-works"
     case "process", "unit": "nginx"
     case "port": "6443"
+    case "check": "dns"
     default: "/run/app/ready"
     }
   }
 }
 
 extension Configuration {
+  /// Of the VIPs and the DNS names.
+  mutating func updateOwnChecks(_ change: (inout OwnCheck) -> Void) {
+    func update(_ requires: inout [Requirement]) {
+      for case (let place, .check(var check)) in requires.map(\.kind).enumerated() {
+        change(&check)
+        requires[place].kind = .check(check)
+      }
+    }
+    for index in vips.indices { update(&vips[index].requires) }
+    guard var names: [DNSConfiguration.Name] = dns?.names else { return }
+    for index in names.indices { update(&names[index].requires) }
+    dns?.names = names
+  }
+
   mutating func locatePorts() {
     for (index, vip) in vips.enumerated() {
       for case (let place, .portAtVIP(let port, _, _)) in vip.requires.map(\.kind).enumerated() {

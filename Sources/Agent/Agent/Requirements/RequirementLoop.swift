@@ -48,6 +48,8 @@ final class RequirementLoop {
   private var interfaces: Set<String> = []
   private var ports: [Requirement.Kind: PortRequirement] = [:]
   private var portsDueAt: Instant = .distantFuture
+  /// Made when the first check is required.
+  private var checks: OwnChecks?
   private var answered: [Requirement.Kind: RequirementAnswer] = [:]
 
   init(watch: RequirementWatch) throws(SystemError) {
@@ -68,6 +70,7 @@ final class RequirementLoop {
         switch poller.token(index) {
         case Token.mail: isMail = true
         case Token.network: isNetwork = true
+        case OwnChecks.firstToken...: checks?.handle(poller.event(index), now: Clock.monotonic)
         case let token: handle(number: (token - Token.first) / 3, part: (token - Token.first) % 3)
         }
       }
@@ -86,11 +89,13 @@ final class RequirementLoop {
       stepFiles(now)
       stepProcesses(now)
       stepPorts(now)
+      checks?.step(poller, now: now)
+      for (check, result) in checks?.answers ?? [:] { answer(.check(check), met: result.met, result.cause) }
     }
   }
 
   private var nextDeadline: Instant {
-    var next = min(portsDueAt, Clock.monotonic + .seconds(60))
+    var next = min(portsDueAt, checks?.nextDue ?? .distantFuture, Clock.monotonic + .seconds(60))
     for script in scripts.values {
       next = min(next, script.run.map { $0.isOverdue ? .distantFuture : $0.deadline } ?? script.nextAt)
     }
@@ -123,7 +128,7 @@ final class RequirementLoop {
     (interfaces, ports, portsDueAt) = ([], ports.filter { wanted.contains($0.key) }, now)
     for kind in wanted {
       switch kind {
-      case .balancer, .pool: break
+      case .balancer, .pool, .check: break
       case .interface(let name): interfaces.insert(name)
       case .port, .portAtVIP: ports[kind] = ports[kind] ?? PortRequirement(kind)
       case .script(let check) where scripts[check] == nil:
@@ -141,6 +146,9 @@ final class RequirementLoop {
       case .script, .file, .process: break
       }
     }
+    let own: [OwnCheck] = wanted.compactMap { if case .check(let check) = $0 { check } else { nil } }
+    if checks == nil, !own.isEmpty { checks = OwnChecks() }
+    checks?.adopt(own, now: now)
     lookAtInterfaces()
   }
 

@@ -235,10 +235,3 @@ extension RegisteredServer {
     }
   }
 }
-
-extension HealthSettings {
-  init(_ check: HealthCheckConfiguration) {
-    self.init(
-      every: check.every, fast: check.fast, down: check.down, rise: max(1, check.rise), fall: max(1, check.fall))
-  }
-}
