@@ -1,4 +1,4 @@
-// The default of `on_failback`. A TCP session may last for days, and write to a backup beside the regular server all that time.
+// The backups of tcp pools. A TCP session may last for days, and write to a backup beside the regular server all that time.
 
 import Control
 import Primitives
@@ -20,6 +20,17 @@ extension Configuration {
       + "(confirm that with `on_failback: reset`, or keep the sessions with `on_failback: finish`)"
     advice.append(note)
     warnings.append(note)
+  }
+
+  /// A check that selects one server, or `balance: first`, leaves the other backups without clients.
+  var backupAdvice: [String] {
+    let tcp: Set<String> = poolsReached(in: .tcp)
+    return pools.filter { pool in
+      tcp.contains(pool.name) && pool.servers.count(where: \.isBackup) > 1 && pool.balance != .first && pool.mostPassing != 1
+    }.map {
+      "pool \($0.name): its backups all become active together, so a database would be written at several places "
+        + "(to use one backup at a time, set `balance: first`)"
+    }
   }
 
   private func poolsReached(in mode: ProxyMode) -> Set<String> {

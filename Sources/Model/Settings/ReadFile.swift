@@ -99,7 +99,7 @@ extension Reader {
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
     if problems.isEmpty { Lint.addWarnings(to: &configuration, references) }
-    let advice: [String] = configuration.cacheAdvice
+    let advice: [String] = configuration.cacheAdvice + configuration.backupAdvice
     configuration.advice += advice
     configuration.warnings += advice + remarks
     for pool in references.pools where !references.usedPools.contains(pool) {
