@@ -20,6 +20,8 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
     package var tunnel = TimeSpan.seconds(3600)
     /// In place of `tunnel` once either side has closed its direction.
     package var halfClosed: TimeSpan?
+    /// The agent resets the connections that a drained node or server still has after this time.
+    package var drain: TimeSpan?
     package init() {}
   }
   package struct Limits: Codable, Equatable, Sendable {

@@ -219,7 +219,7 @@ extension Reader {
 
   private func listenerTimeouts(_ field: Field, _ mode: ProxyMode) -> ListenerConfiguration.Timeouts {
     var timeouts = ListenerConfiguration.Timeouts()
-    let keys = Keys(["request_head", "idle", "client_body", "tunnel", "half_closed"])
+    let keys = Keys(["request_head", "idle", "client_body", "tunnel", "half_closed", "drain"])
     guard let fields = self.fields(field, keys, shape: "{request_head: 10s, idle: 60s}") else { return timeouts }
     if mode == .tcp {
       refuseHTTPOnly(fields, ["request_head", "client_body"])
@@ -235,6 +235,7 @@ extension Reader {
       timeouts.tunnel = span
     }
     timeouts.halfClosed = duration(fields["half_closed"], range, example: "30s")
+    timeouts.drain = duration(fields["drain"], range, example: "30s")
     return timeouts
   }
 

@@ -1,6 +1,7 @@
 // The end of a drain that is forced: once its deadline has passed, what is left is reset. The drained node ends the clients that
 // are connected to VIPs which it has handed over; each node ends what its own balancer still has on the drained node's servers.
 // A VIP that nobody else can take stays, and so do its clients: they would come back to the same node.
+// The clients of a listener with `timeouts.drain` are reset earlier, and in any drain.
 
 internal import APIModel
 internal import AgentKit
@@ -34,11 +35,16 @@ extension DrainTracker {
   func endWhatIsLeft(_ drains: [NodeName: DrainIntent], _ now: Instant) {
     ending.counts = ending.counts.filter { count in drains.contains { $0.key.text == count.key } }
     let forced = cluster.drainClock.forced(drains, now: now)
-    guard !forced.isEmpty, !ending.isUnderWay, now >= ending.next else { return }
+    let elapsed: TimeSpan = drains[plan.node] == nil ? .zero : cluster.drainClock.elapsed(of: plan.node, now: now)
+    let latePorts: Set<UInt16> = Set(
+      (plan.balancer?.listeners ?? []).filter { $0.timeouts.drain.map { elapsed >= $0 } == true }.flatMap(\.bind).map(\.port))
+    guard !forced.isEmpty || !latePorts.isEmpty, !ending.isUnderWay, now >= ending.next else { return }
     ending.next = now + EndingOfConnections.interval
     let servers = serverEnds(of: forced)
-    let left = forced.sorted().map {
-      Left(node: $0, clients: $0 == plan.node ? clientEnds : [], servers: servers[$0] ?? [])
+    let isForced: Bool = forced.contains(plan.node)
+    let clients: [ConnectionReset.End] = clientEnds.filter { isForced || latePorts.contains($0.port ?? 0) }
+    let left = forced.union([plan.node]).sorted().map {
+      Left(node: $0, clients: $0 == plan.node ? clients : [], servers: servers[$0] ?? [])
     }
     .filter { !$0.clients.isEmpty || !$0.servers.isEmpty }
     guard !left.isEmpty else { return }
@@ -52,7 +58,7 @@ extension DrainTracker {
         }
         return (left.node, result)
       }
-      Task { await self.noteEnded(results) }
+      Task { await self.noteEnded(results, forced: forced) }
     }
   }
 
@@ -89,7 +95,7 @@ extension DrainTracker {
     return ends
   }
 
-  private func noteEnded(_ results: [(NodeName, Result<Int, SystemError>)]) {
+  private func noteEnded(_ results: [(NodeName, Result<Int, SystemError>)], forced: Set<NodeName>) {
     ending.isUnderWay = false
     for (node, result) in results {
       switch result {
@@ -98,7 +104,7 @@ extension DrainTracker {
         ending.counts[node.text, default: 0] += count
         controls.record(
           "connections_ended", subject: node.text,
-          cause: "the drain deadline has passed: \(DrainProgress.count(count, "connection")) reset")
+          cause: "\(forced.contains(node) ? "the drain deadline" : "a listener's timeouts.drain") has passed: \(DrainProgress.count(count, "connection")) reset")
       case .failure(let error):
         guard ending.fault != "\(error)" else { continue }
         ending.fault = "\(error)"

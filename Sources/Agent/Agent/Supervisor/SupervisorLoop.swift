@@ -62,6 +62,7 @@ final class SupervisorLoop {
   var handovers = Handovers()
   var moves = PendingMoves()
   var requirements = RequirementBook()
+  var drainedServers: DrainedServers = DrainedServers()
   var hooks: VIPHooks
   /// What the elector was last told of the kernel gate, and under which revision.
   var gateSlotsTold: (slots: [String: Int], revision: UInt64)?

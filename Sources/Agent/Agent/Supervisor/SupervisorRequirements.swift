@@ -50,6 +50,10 @@ extension SupervisorLoop {
 
   func poolsAre(_ pools: [PoolStatus]) {
     tellStandings(isNews: requirements.note(pools: pools, of: plan.balancer, switches: switches))
+    guard let balancer: BalancerConfiguration = plan.balancer else { return }
+    for server in drainedServers.overdue(in: pools, of: balancer, switches: switches, now: Clock.monotonic) {
+      tellBalancer(.resetTunnels(pool: server.pool, server: server.name))
+    }
   }
 
   /// A new elector knows nothing.
