@@ -1,5 +1,5 @@
-// The gate of services' ports, with deadlines among those of VIPs: past the one of a service only this host and the cluster's
-// members reach its ports. What it lets through is said in CGate/kernel/ports.bpf.h.
+// The gate of services' ports, with deadlines among those of VIPs: past the one of a service only this host, and usually the
+// cluster's members, reach its ports. What it lets through is said in CGate/kernel/ports.bpf.h.
 
 internal import CGate
 internal import Kernel
@@ -17,7 +17,7 @@ extension KernelGate {
     guard code == 0 else { throw GateFault(ports: "remove port \(port) from the kernel gate", code: -code) }
   }
 
-  /// Guarded ports are always open to this address.
+  /// Guarded ports are open to this address, except those of a primary without its lease.
   package borrowing func admitMember(_ address: IPAddress) throws(GateFault) {
     let code = afloat_gate_admit(gate, address.mappedBytes)
     guard code == 0 else {

@@ -23,10 +23,10 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// As CGate/kernel/GateLayout.h lays it out: the words of a kind, slot by slot, then those of the next.
   package static let slotCount = 256
-  package static let wordCount = 20 * slotCount
+  package static let wordCount = 22 * slotCount
   enum Kind: Int {
     case open, keep, pass, address, address6First, address6Last, serve, steer, view, link, accepted, node, quorum,
-      absent, borrowed, translated, relay, relayAddress, relayAddress6First, relayAddress6Last
+      absent, borrowed, translated, relay, relayAddress, relayAddress6First, relayAddress6Last, lease, primary
   }
 
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
@@ -69,12 +69,19 @@ package final class GateDeadlines: @unchecked Sendable {
   /// While NAT may lead the slot's flows to a container, further interfaces are fenced as if the host had the addresses.
   package func setTranslated(_ mayTranslate: Bool, _ slot: Int) { store(mayTranslate ? 1 : 0, .translated, slot) }
 
+  /// While a service may be a primary here, members reach its ports only under the lease.
+  package func setPrimary(_ mayBePrimary: Bool, _ slot: Int) { store(mayBePrimary ? 1 : 0, .primary, slot) }
+
+  /// This node has the service's lease until `deadline`. A new leader needs its replicas before it opens the slot.
+  package func holdLease(_ slot: Int, until deadline: Instant) { store(deadline, .lease, slot) }
+
   /// Everything, connections included.
   package func shutAll() {
     for slot in 0..<Self.slotCount {
       shut(slot)
       endConnections(slot)
       stopServing(slot)
+      store(0, .lease, slot)
     }
   }
 

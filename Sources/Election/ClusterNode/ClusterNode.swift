@@ -127,6 +127,10 @@ package struct ClusterNode<Authenticator: DatagramAuthenticator>: ~Copyable {
   package func serviceEnd(_ slot: Int) -> Instant? {
     core.services[slot].isOpen ? core.voting.leases.end(NodeCore.leaseIndex(ofService: slot)) : nil
   }
+  /// When this node's lease of a service ends, on the boot clock, whether or not clients may come.
+  package func serviceLeaseEnd(_ slot: Int) -> Instant {
+    core.services[slot].isLed ? core.voting.leases.end(NodeCore.leaseIndex(ofService: slot)) : Instant(nanoseconds: 0)
+  }
   package var serviceCount: Int { core.services.count }
   /// `StableHash` of the name in that slot; 0 for a free one.
   package func serviceThing(_ slot: Int) -> UInt64 { core.services[slot].thing }

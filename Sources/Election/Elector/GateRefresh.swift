@@ -118,6 +118,7 @@ struct GateRefresh {
     guard let deadlines else { return }
     for service in 0..<node.serviceCount where services[service] != Self.none {
       deadlines.open(services[service], until: node.serviceEnd(service) ?? Instant(nanoseconds: 0))
+      deadlines.holdLease(services[service], until: node.serviceLeaseEnd(service))
     }
     for vip in 0..<VIPIndex.limit where slots[vip] != Self.none {
       guard let end = node.leaseEnd(VIPIndex(vip)) else { continue }

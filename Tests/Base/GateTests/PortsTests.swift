@@ -82,7 +82,28 @@ private func withHosts(_ body: @escaping @Sendable (Pair) throws -> Void) throws
 }
 
 @Suite("Gate of services' ports", .enabled(if: isPermitted, "eBPF needs root")) struct PortsTests {
-  @Test("clients connect while the slot is open, members and the host itself always", arguments: Family.all)
+  @Test("members reach a primary only under its lease", arguments: Family.all)
+  private func primary(family: Family) throws {
+    try withHosts { hosts in
+      let gate = try guardedGate()
+      let deadlines = try GateDeadlines(mapping: try gate.deadlines())
+      let listener = try TestSocket(.tcp, at: family.listening)
+      listener.listen()
+      deadlines.setPrimary(true, slot)
+      #expect(try connects(from: family.service, to: family.target, expected: true), "from the host itself")
+      hosts.outside.enter()
+      #expect(try !connects(from: family.member, to: family.target, expected: false), "without a lease")
+      deadlines.holdLease(slot, until: .distantFuture)
+      #expect(try connects(from: family.member, to: family.target, expected: true))
+      #expect(try !connects(from: family.client, to: family.target, expected: false), "the lease alone admits no client")
+      deadlines.holdLease(slot, until: Clock.boot)
+      #expect(try !connects(from: family.member, to: family.target, expected: false), "the lease has ended")
+      deadlines.setPrimary(false, slot)
+      #expect(try connects(from: family.member, to: family.target, expected: true), "a replica")
+    }
+  }
+
+  @Test("clients connect while the slot is open, members and the host itself also otherwise", arguments: Family.all)
   private func connections(family: Family) throws {
     try withHosts { hosts in
       let gate = try guardedGate()

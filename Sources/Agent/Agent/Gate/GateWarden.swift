@@ -95,6 +95,7 @@ package final class GateWarden: Sendable {
   }
   private let mail = Mutex(Mail())
   private let reportedSources = Mutex(Set<IPAddress>())
+  let primaries: Mutex<PrimaryMarks> = Mutex(PrimaryMarks())
   private let heldElsewhere = Mutex(Set<String>())
   /// Nil where eBPF cannot be had.
   package let deadlines: GateDeadlines?
@@ -193,6 +194,7 @@ package final class GateWarden: Sendable {
     guard state.gate != nil else { return show(state, fenced: []) }
     assignSlots(parts.slotNames, &state)
     markQuorums(state)
+    primaries.withLock { [slots = state.slots] in $0.assign(slots, to: parts.services, in: deadlines) }
     state.fault = nil
     if let gate = state.gate.take() {
       state.ports.change(to: parts, state.slots, gate)

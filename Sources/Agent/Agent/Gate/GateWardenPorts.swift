@@ -1,4 +1,4 @@
-// Stateful services in the gate's warden: their ports, and the members that reach these always.
+// Stateful services in the gate's warden: their ports, and the members that replicate through these.
 
 internal import Control
 internal import Gate

@@ -181,6 +181,7 @@ package final class Supervisor: ChildControls {
       gate?.clients(of: service)?.admit(behind: deadlines, for: time)
     }
   }
+  package func setPrimary(_ mayBePrimary: Bool, of service: String) { gate?.setPrimary(mayBePrimary, of: service) }
   package func resetTunnels(of server: String, in pool: String) { post(.resetTunnels(pool: pool, server: server)) }
   package func setService(_ wish: ServiceWish) { post(.service(wish)) }
   package func record(_ kind: String, subject: String, cause: String) {

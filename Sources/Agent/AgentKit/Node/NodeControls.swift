@@ -69,6 +69,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func resetClients(of service: String, outgoing: Bool)
   /// Opens the ports of a service that this node does not lead, for this long from now. Zero shuts them.
   func openReplica(of service: String, for time: TimeSpan)
+  /// While the service may be a primary here, other members reach its ports only under its lease. A new service counts as one.
+  func setPrimary(_ mayBePrimary: Bool, of service: String)
   /// See `BalancerCommand.resetTunnels`.
   func resetTunnels(of server: String, in pool: String)
   /// Moves a VIP that this node holds and waits for the result.
@@ -88,4 +90,5 @@ extension NodeControls {
   package func resetClients(of service: String, outgoing: Bool) {}
   package func resetTunnels(of server: String, in pool: String) {}
   package func openReplica(of service: String, for time: TimeSpan) {}
+  package func setPrimary(_ mayBePrimary: Bool, of service: String) {}
 }

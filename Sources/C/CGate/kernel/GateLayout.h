@@ -40,14 +40,18 @@
 #define AFLOAT_GATE_RELAY 16
 // That holder's addresses, in three words like those from AFLOAT_GATE_ADDRESS.
 #define AFLOAT_GATE_RELAY_ADDRESS 17
-#define AFLOAT_GATE_WORDS (20 * AFLOAT_GATE_SLOTS)
+// Of a service: until when this node has its lease, also before clients may come.
+#define AFLOAT_GATE_LEASE 20
+// Of a service: not 0 while it may be a primary here. Members then reach its ports only under the lease.
+#define AFLOAT_GATE_PRIMARY 21
+#define AFLOAT_GATE_WORDS (22 * AFLOAT_GATE_SLOTS)
 // Any more are reported as not fenced.
 #define AFLOAT_GATE_FURTHER_INTERFACES 4096
 // Addresses that are guarded, over all slots.
 #define AFLOAT_GATE_ADDRESSES 4096
 // New connections without a socket that a successor remembers while it passes unknown ones on.
 #define AFLOAT_GATE_OPENED 16384
-// Ports of services, each of which can be guarded, and addresses of members, to which they are open always.
+// Ports of services, each of which can be guarded, and addresses of members, which replicate.
 #define AFLOAT_GATE_PORTS 65536
 #define AFLOAT_GATE_MEMBERS 1024
 // An IPv4 address is guarded in its mapped form, ::ffff:a.b.c.d.

@@ -1,5 +1,5 @@
-// The gate of services' ports: until the deadline in the service's slot everybody may use them, afterwards only this host and the
-// cluster's members, which replicate.
+// The gate of services' ports: until the deadline in the service's slot everybody may use them, afterwards only this host. The
+// cluster's members replicate, so they also reach a replica, and a primary that has its lease.
 //
 // Runs on the root of the control groups, for every packet that a socket gets or sends. So it holds for sockets that were
 // there before it and for those of units that start later, and when another program clears the interfaces' filters.
@@ -50,6 +50,10 @@ enum { ports_stop = 0, ports_pass = 1 };
 // Only an open replica, and the probe port of a VIP without quorum, have a deadline for serving.
 static __always_inline int is_port_open(__u32 slot) {
   return is_before(word(slot, AFLOAT_GATE_OPEN)) || is_before(word(slot, AFLOAT_GATE_SERVE));
+}
+
+static __always_inline int admits_members(__u32 slot) {
+  return !word(slot, AFLOAT_GATE_PRIMARY) || is_before(word(slot, AFLOAT_GATE_LEASE));
 }
 
 // Whether a socket like this one is in a network namespace, which is named from the packet's own.
@@ -107,7 +111,8 @@ static __always_inline int judge_socket(struct __sk_buff *packet, enum direction
   __u32 *slot = bpf_map_lookup_elem(&afloat_ports, &port);
   if (!slot || !*slot || packet->ifindex == loopback || is_port_open(*slot - 1)) return ports_pass;
   if (direction == OUTPUT && is_reset(packet, 0)) return ports_pass;
-  return is_of_member(packet, direction) || !is_here(packet, socket) ? ports_pass : ports_stop;
+  if (admits_members(*slot - 1) && is_of_member(packet, direction)) return ports_pass;
+  return is_here(packet, socket) ? ports_stop : ports_pass;
 }
 
 SEC("cgroup_skb/ingress") int AFLOAT_GATE_PORTS_INPUT(struct __sk_buff *packet) { return judge_socket(packet, INPUT); }
@@ -132,5 +137,5 @@ SEC("sk_lookup") int AFLOAT_GATE_PORTS_REFUSAL(struct bpf_sk_lookup *lookup) {
     __builtin_memcpy(peer.bytes, remote6, sizeof peer);
   }
   // A program of this host connects from the address that it calls.
-  return !differs || bpf_map_lookup_elem(&afloat_members, &peer) ? SK_PASS : SK_DROP;
+  return !differs || (admits_members(*slot - 1) && bpf_map_lookup_elem(&afloat_members, &peer)) ? SK_PASS : SK_DROP;
 }
