@@ -48,6 +48,7 @@ extension Condition {
     case servicePortClosed = "service_port_closed"
     case servicePaused = "service_paused"
     case serviceFewReplicas = "service_few_replicas"
+    case serviceEnding = "service_ending"
     case serviceMemberProblem = "service_member_problem"
     // Pools
     case poolOutage = "pool_outage"

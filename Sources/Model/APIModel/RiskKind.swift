@@ -24,7 +24,7 @@ package enum RiskVerdict: Equatable, Sendable {
 package enum RiskKind: CaseIterable, Sendable {
   case poolEmptied, overrideLost, addressInUse, cloudUnreadable, addressMissing, serviceBroken, serviceUnready,
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
-    accessRuleVoid,
+    accessRuleVoid, serviceRenamed,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered, runUnderWay, runLost
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
     tunnelBroken, sharedTunnelBroken, connectionsReset, someConnectionsReset, leaderLacks, successorInDoubt,
@@ -76,6 +76,10 @@ package enum RiskKind: CaseIterable, Sendable {
       Row(
         "Afloat cannot run a service's PostgreSQL, or a running service's new cluster, port, unit, `hba` line or name would not work.",
         needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
+    case .serviceRenamed:
+      Row(
+        "A database, a unit or a program passes from one service to another.",
+        refuses: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .serviceUnready:
       Row(
         "Such a change affects a new or paused service, PostgreSQL refuses new `settings`, or a VIP loses its service.",

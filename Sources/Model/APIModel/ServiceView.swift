@@ -109,7 +109,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var isResuming: Bool?
   /// A reload is about to remove the service here.
   package var isRemoving: Bool?
-  /// This node does not take over, because it or the leader removes the service.
+  /// This node does not take over. Before a leader under release 0.3.0 removes a service, it waits for this from all others.
   package var isRenounced: Bool?
 
   package init(

@@ -2,7 +2,8 @@
 
 package import Primitives
 
-package struct DatabaseOptions: Hashable, Sendable {
+/// It is stored with `ServiceConfiguration`.
+package struct DatabaseOptions: Codable, Hashable, Sendable {
   /// Of `settings`, and of `hba` and `hba_last` together. With the length they keep a call of a hook within one pipe buffer.
   package static let maximumLineCount = 64
   package static let maximumLineLength = 256

@@ -2,8 +2,9 @@
 
 package import Primitives
 
-package struct ServiceConfiguration: Hashable, Sendable {
-  package enum Kind: String, Sendable {
+/// The agent stores it for a service that outlives its entry in the file, so a new field must be optional.
+package struct ServiceConfiguration: Codable, Hashable, Sendable {
+  package enum Kind: String, Codable, Sendable {
     case postgresql
     /// Units of systemd that run on one node only.
     case unit
@@ -12,7 +13,7 @@ package struct ServiceConfiguration: Hashable, Sendable {
   }
 
   /// `run:`, absolute paths.
-  package struct Programs: Hashable, Sendable {
+  package struct Programs: Codable, Hashable, Sendable {
     package var check: String
     package var promote: String
     package var demote: String
@@ -51,7 +52,7 @@ package struct ServiceConfiguration: Hashable, Sendable {
   package var units: [String]
   /// The VIP that follows the leader.
   package var vip: String?
-  /// Open to clients on the leader only, to members always.
+  /// Open to clients on the leader only, and to members on replicas too.
   package var ports: [UInt16]
   package var lease: TimeSpan
   /// False: only the node that led last leads by itself.
