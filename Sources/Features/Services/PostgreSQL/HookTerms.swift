@@ -69,6 +69,7 @@ package struct HookTerms: Sendable {
   package var firstTerm: Term?
   package var isReinit: Bool
   package var mayDiscard: Bool
+  package var isFenced: Bool
   package var transfer: String
   /// The ports behind the gate.
   package var ports: [String]
@@ -110,6 +111,7 @@ package struct HookTerms: Sendable {
     firstTerm = environment["AFLOAT_FIRST_TERM"].flatMap { Term($0) }
     isReinit = environment["AFLOAT_REINIT"] == "yes"
     mayDiscard = environment["AFLOAT_DISCARD"] == "yes"
+    isFenced = environment["AFLOAT_FENCED"] == "yes"
     transfer = environment["AFLOAT_TRANSFER"] ?? ""
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)
     witnesses = (environment["AFLOAT_WITNESSES"] ?? "").split(separator: ",").compactMap { IPAddress(String($0)) }

@@ -19,6 +19,8 @@ package struct HookContext: Hashable, Sendable {
   package var isReinit = false
   /// Of `rebuild`: an operator has given up the writes that were made here outside the service's terms.
   package var mayDiscard = false
+  /// Of `demote`: the lease has ended, and no successor is known. This database may lead again, so it stops in order.
+  package var isFenced: Bool = false
   /// Of `promote`: the previous leader's `CopyReport.transfer`.
   package var transfer = ""
 
@@ -40,6 +42,7 @@ extension HookContext {
     self.init(term: node.knownTerm, isPlanned: node.isHandingOver, secret: node.secret)
     (isPaused, isReinit, mayDiscard) = (node.isPaused, node.copy.command == .reinit, node.copy.mayDiscard)
     (lossAccepted, firstTerm) = (node.voter.record?.lossAccepted, node.voter.record?.firstTerm)
+    isFenced = node.mustDemote && !node.isDeposed
     if case .leading(let leadership) = node.phase {
       isLeading = true
       if !leadership.isPromoted { transfer = node.transfer?.payload ?? "" }

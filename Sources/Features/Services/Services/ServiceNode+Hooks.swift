@@ -11,6 +11,8 @@ package struct LocalCopy: Hashable, Sendable {
   var isRunningStale = false
   /// Of a service that ends with its lease: something of it may be at work here, also from before this agent.
   var mayRun = true
+  /// The database was last seen as a primary, or told to become one. One that does not respond may only hang. Nil at first.
+  var wasPrimary: Bool?
   /// The node that it was told to follow. Nil after a start: a database may follow anybody then.
   var source: NodeName?
   /// Since when it has received nothing from there: it may have left the leader's history.
@@ -71,6 +73,7 @@ package struct LocalCopy: Hashable, Sendable {
 
   mutating func take(_ report: CopyReport, under chosen: ServiceRecord?, _ setup: ServiceSetup, _ now: Instant) {
     (self.report, mayRun, checkAt) = (report, report.mayRun, now + setup.every)
+    if report.role != .stopped { wasPrimary = report.role == .leader }
     if report.isStreaming, let chosen, report.history?.predates(chosen.term) == false { mayDiscard = false }
     if report.role == .leader {
       (flushed, needsTransfer) = (report.flushed, report.needsTransfer)
@@ -113,6 +116,7 @@ extension ServiceNode {
   func nextHook(_ now: Instant) -> Hook? {
     guard hasDatabase else { return nil }
     if setup.stopsWithLease, !hasLease, copy.mayRun, !isPaused { return now >= copy.retryAt ? .demote : nil }
+    if mustDemote, now >= copy.retryAt { return .demote }
     if case .leading(let leadership) = phase, leadership.handover?.hasBegun ?? false, !isPaused, now >= copy.retryAt {
       return .demote
     }
@@ -164,7 +168,7 @@ extension ServiceNode {
   }
 
   /// The database here leads, and must not any more.
-  private var isDeposed: Bool {
+  var isDeposed: Bool {
     guard let chosen, chosen.record.leader != me, !holdsForeignData else { return false }
     return voter.accepted.map { $0.stamp <= chosen.stamp } ?? true
   }
@@ -255,7 +259,7 @@ extension ServiceNode {
   private mutating func demoted(_ outcome: HookOutcome, transfer: String?, _ now: Instant) {
     copy.report = nil
     copy.source = nil
-    if outcome == .done { copy.mayRun = false }
+    if outcome == .done { (copy.mayRun, copy.wasPrimary) = (false, false) }
     if outcome == .done, !setup.stopsWithLease, case .leading(let leadership) = phase, !leadership.isPromoted {
       tell(.restarted(leadership.registered.stamp.term))
     }

@@ -65,6 +65,7 @@ package struct ServiceNode: Sendable {
   var comparesSince: Instant?
   /// From the leader of that term, for the next promotion.
   var transfer: (after: Term, payload: String)?
+  var grace: LeaseGrace = .unknown
   var effects: [ServiceEffect] = []
 
   package init(
@@ -151,10 +152,11 @@ package struct ServiceNode: Sendable {
     leaveMakeshiftSite(now)
     failBack(now)
     setGate(now)
+    advanceGrace(now)
     if copy.running == nil, let hook = nextHook(now) {
       copy.running = hook
       copy.isRunningStale = false
-      if case .promote = hook { copy.mayRun = true }
+      if case .promote = hook { (copy.mayRun, copy.wasPrimary) = (true, true) }
       // The last report is void: a lease that comes meanwhile does not find a leader here.
       if hook == .demote || hook == .restart { copy.report = nil }
       // A leader keeps its lease meanwhile, and stands again afterwards.
@@ -168,7 +170,7 @@ package struct ServiceNode: Sendable {
     }
     let lookAt = copy.retryAt > now ? copy.retryAt : copy.checkAt
     wakeAt = min(sendAt, hasDatabase && copy.running == nil ? lookAt : .distantFuture)
-    for end in [restsUntil, invitedUntil, sites.yieldsUntil] where now < end { wakeAt = min(wakeAt, end) }
+    for end in [restsUntil, invitedUntil, sites.yieldsUntil, graceEnds] where now < end { wakeAt = min(wakeAt, end) }
   }
 
   /// Whether this node should have the lease, as far as it knows.
@@ -182,8 +184,9 @@ package struct ServiceNode: Sendable {
     if overrides.isResuming { return !isStopping }
     // A service that ends with its agent must not start here again.
     if now < invitedUntil { return !(isStopping && setup.stopsWithLease) }
-    return (!isDraining || isLastResort(now)) && !isStopping && (now >= sites.yieldsUntil || overrides.namesThisNode)
-      && mayFollow(voter.record)
+    // A drained primary may have no successor, and would be demoted after a short stall.
+    let isWilling: Bool = !isDraining || isLastResort(now) || (isRegistered && mayBePrimary && !setup.stopsWithLease)
+    return isWilling && !isStopping && (now >= sites.yieldsUntil || overrides.namesThisNode) && mayFollow(voter.record)
   }
 
   /// Every other member has had its turn by now. The candidacy still decides whether this replica has every acknowledged write.
@@ -353,7 +356,7 @@ package struct ServiceNode: Sendable {
 
   // MARK: Losing
 
-  /// The database goes on, cut off. The same node may win again, and nothing restarts.
+  /// The database goes on, cut off. If the same node wins again within the grace period, nothing restarts.
   mutating func stepDown() {
     if case .leading(let leadership) = phase, leadership.isOpen { effects.append(.shutGate) }
     phase = .following

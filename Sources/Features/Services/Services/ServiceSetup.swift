@@ -41,6 +41,10 @@ package struct ServiceSetup: Hashable, Sendable {
   package var retry = TimeSpan.milliseconds(20)
   /// How long a copy may be away before it does not count any more, and a candidate without an answer keeps the lease.
   package var patience = TimeSpan.seconds(5)
+  /// A primary that regains its lease within this time keeps its sessions. After that it is demoted.
+  package var gracePeriod: TimeSpan = .seconds(2)
+  /// The same after an agent's start or a pause, when the lease takes longer to win.
+  package var startGracePeriod: TimeSpan = .seconds(10)
   /// How long a restarted leader waits for the positions of replicas whose agents respond.
   package var comparisonTimeout = TimeSpan.seconds(30)
   /// An operator's choice or command expires after this time.
@@ -95,6 +99,8 @@ package struct ServiceFaults: OptionSet, Sendable {
   package static let trustsRebootedLeader: ServiceFaults = ServiceFaults(rawValue: 1 << 24)
   /// Elects by a record from before `afloat recover`.
   package static let trustsRecoveredRecord: ServiceFaults = ServiceFaults(rawValue: 1 << 25)
+  /// Leaves a primary running without its lease.
+  package static let outlivesLease: ServiceFaults = ServiceFaults(rawValue: 1 << 15)
 
   package static let all: [(name: String, fault: ServiceFaults)] = [
     ("compares-positions", .comparesPositions), ("hears-too-few", .hearsTooFew), ("resumes-deposed", .resumesDeposed),
@@ -104,6 +110,7 @@ package struct ServiceFaults: OptionSet, Sendable {
     ("starts-unregistered", .startsUnregistered), ("skips-comparison", .skipsComparison),
     ("overwrites-newer", .overwritesNewer), ("ends-pause-early", .endsPauseEarly),
     ("ignores-paused-voters", .ignoresPausedVoters),
+    ("outlives-lease", .outlivesLease),
     ("trusts-restored-disks", [.ignoresWatermark, .skipsComparison, .overwritesNewer]),
     ("trusts-rebooted-leader", .trustsRebootedLeader), ("trusts-recovered-record", .trustsRecoveredRecord),
   ]

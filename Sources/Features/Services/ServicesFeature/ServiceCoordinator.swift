@@ -35,12 +35,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   init(_ cluster: Cluster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
     let (controls, peers) = (cluster.controls, cluster.peers)
-    let surroundings = ServiceSurroundings(
+    var surroundings = ServiceSurroundings(
       send: { peers.send(ServicePeerMessage.service($0, $1, $3), to: $2) }, wish: { controls.setService($0) },
       record: { controls.record($0, subject: $1, cause: $2) },
       isFenced: { controls.view.gate?.fenced.contains(LeasedService.slotName(of: $0)) ?? false },
       changed: cluster.steps.post, resetClients: { controls.resetClients(of: $0, outgoing: $1) },
       endPause: { name, pause in Task { await Self.end(pause, of: name, in: cluster) } })
+    surroundings.setPrimary = { controls.setPrimary($1, of: $0) }
     services = ServicesKeeper(.init(cluster.plan), directory: directory, hooks: hooks, surroundings)
     self.cluster = cluster
     disk = DiskProbe(directory)

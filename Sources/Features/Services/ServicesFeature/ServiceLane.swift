@@ -19,9 +19,6 @@ final class ServiceLane: @unchecked Sendable {
   /// Between two looks at whether the fence is there.
   private static let fenceInterval = TimeSpan.milliseconds(200)
 
-  /// A leader that regains its lease within this time keeps its sessions.
-  private static let fencedGracePeriod = DispatchTimeInterval.seconds(2)
-
   let name: String
   private let queue: DispatchQueue
   private let hookQueue: DispatchQueue
@@ -188,6 +185,8 @@ final class ServiceLane: @unchecked Sendable {
   private func tell(_ event: ServiceEvent) {
     guard !isStopped else { return }
     let effects = node.handle(event, now: Clock.monotonic)
+    // Before a promotion begins.
+    around.setPrimary(name, node.fencesMembers)
     for effect in effects { carryOut(effect) }
     noteLeader()
     wakeLater()
@@ -253,7 +252,7 @@ final class ServiceLane: @unchecked Sendable {
 
   private func resetClientsLater() {
     let number = gateChanges
-    queue.asyncAfter(deadline: .now() + Self.fencedGracePeriod) { [self] in
+    queue.asyncAfter(deadline: .now() + .nanoseconds(Int(node.setup.gracePeriod.nanoseconds))) { [self] in
       if gateChanges == number, !isStopped { resetClients() }
     }
   }

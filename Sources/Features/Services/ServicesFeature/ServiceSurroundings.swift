@@ -18,6 +18,8 @@ package struct ServiceSurroundings: Sendable {
   package var changed: @Sendable () -> Void
   /// See `NodeControls.resetClients`. This one waits, so it has a queue of its own.
   package var resetClients: @Sendable (_ service: String, _ outgoing: Bool) -> Void
+  /// See `NodeControls.setPrimary`.
+  package var setPrimary: @Sendable (_ service: String, Bool) -> Void = { _, _ in }
   /// Ends this pause for all members, unless a later one has replaced it.
   package var endPause: @Sendable (_ service: String, PauseIntent) -> Void
 

@@ -8,6 +8,9 @@ internal import Services
 struct RoleHooks {
   let cluster: DebianCluster
 
+  /// A longer checkpoint is cut short by an immediate shutdown. Sessions end at the start in either case.
+  private static let fencedShutdownTime: TimeSpan = .seconds(3)
+
   /// Leads as the leader of `term`. Done again, it changes nothing.
   func promote() throws(HookEnd) {
     guard let term = cluster.terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
@@ -98,6 +101,8 @@ struct RoleHooks {
   /// Runs as a follower that follows nobody. In a handover it only stops the server, and reports that with the logical slots.
   @discardableResult
   func demote() throws(HookEnd) -> CopyReport? {
+    // A shutdown checkpoint removes WAL, which a rewind may need.
+    if cluster.terms.isFenced { try? cluster.stateFile.update { $0.keepsWALForRewind = true } }
     // An operator's broken file must not keep a deposed leader running.
     try? cluster.settingsFiles.prepare()
     if cluster.dataCopy.isTorn {
@@ -119,6 +124,7 @@ struct RoleHooks {
       return report
     }
     try UnitRequest.yield.send()
+    if cluster.terms.isFenced { _ = cluster.process.shutDown(within: Self.fencedShutdownTime, reachesReplicas: false) }
     try cluster.process.stop(inOrder: false)
     try cluster.process.startFollowing(nil)
     return nil

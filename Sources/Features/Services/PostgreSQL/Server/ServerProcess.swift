@@ -155,7 +155,7 @@ struct ServerProcess {
   }
 
   /// A fast shutdown. True once the replicas have everything; the archiver may still finish its present file.
-  func shutDown(within limit: TimeSpan) -> Bool {
+  func shutDown(within limit: TimeSpan, reachesReplicas: Bool = true) -> Bool {
     guard let pid = cluster.postmaster else { return true }
     cluster.archive.takeOverArchiveBacklog()
     kill(pid, SIGINT)
@@ -163,7 +163,8 @@ struct ServerProcess {
       if cluster.postmaster == nil || onlyArchives(pid) || isAboutToExit(pid) { return true }
       // The shutdown would wait for logical consumers and backups, which the gate has cut off.
       for child in children(of: pid) where child.title.contains(": walsender ") {
-        if !child.title.contains(": walsender \(DebianCluster.role) ") { kill(child.pid, SIGTERM) }
+        let isReplica: Bool = child.title.contains(": walsender \(DebianCluster.role) ")
+        if !isReplica || !reachesReplicas { kill(child.pid, SIGTERM) }
       }
       // The shutdown checkpoint marks the owed files as ready again.
       cluster.archive.takeOverArchiveBacklog()

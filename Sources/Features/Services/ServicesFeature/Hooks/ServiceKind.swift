@@ -214,7 +214,7 @@ package struct PostgreSQLProgram: HookProgram {
   package func variables(_ context: HookContext) -> [String] {
     let flags = [
       ("PAUSED", context.isPaused), ("LEADING", context.isLeading), ("REINIT", context.isReinit),
-      ("DISCARD", context.mayDiscard),
+      ("DISCARD", context.mayDiscard), ("FENCED", context.isFenced),
     ]
     var all = flags.map { "AFLOAT_\($0)=\($1 ? "yes" : "no")" }
     all += [
