@@ -2,6 +2,7 @@
 
 import pytest
 
+from lab import wait_until
 from lab.database import VIP
 from support.postgresql.database_operator import DATA, ETC, Operated
 
@@ -85,8 +86,7 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
 
     system.sql(leader, "create subscription inbound connection 'host=127.0.0.1 port=1' publication everything with (connect = false); "
                        "alter subscription inbound enable")
-    system.wait_for_status(other, "^DEGRADED.*ALTER SUBSCRIPTION inbound SET")
-    system.sql(leader, "alter subscription inbound set (synchronous_commit = on)")
+    wait_until(lambda: system.sql(other, "select subsynccommit from pg_subscription") == "on", 30, "a synchronous subscription")
     system.wait_until_ok()
 
     assert "pg_hba.conf differs" not in system.status(other)

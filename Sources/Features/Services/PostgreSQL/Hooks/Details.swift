@@ -164,15 +164,6 @@ extension CheckHook {
     for slot in try PhysicalSlot.all(on: connection) where !slot.isActive && slot.holdsRows {
       details.notes.append("the replication slot \(slot.name) is not in use, and keeps vacuum from removing dead rows")
     }
-    if cluster.roles.commitsWait {
-      // That is the default, and the publisher then forgets changes that no replica has.
-      let hasty = try connection.values(
-        "select quote_ident(subname) from pg_subscription where subenabled and subsynccommit in ('off', 'local') order by 1 limit 3"
-      )
-      details.problems += hasty.map {
-        "a failover would lose rows of the subscription \($0): run ALTER SUBSCRIPTION \($0) SET (synchronous_commit = on)"
-      }
-    }
     let waiting = try connection.values(
       "select backend_xid from pg_stat_activity where wait_event = 'SyncRep' order by xact_start limit 1"
     ).first

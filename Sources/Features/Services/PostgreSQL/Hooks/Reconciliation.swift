@@ -45,6 +45,7 @@ extension CheckHook {
       cluster.session.restartTurn = nil
       attempt { try cluster.process.checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
+      attempt { try makeSubscriptionsSynchronous(connection) }
       attempt { try cluster.slots.inherit(connection) }
       attempt { try cluster.stateFile.update { $0.ownSlots = cluster.slots.logicalSlotFiles.map(\.name) } }
       if let physical: [PhysicalSlot] = try? PhysicalSlot.all(on: connection) {
