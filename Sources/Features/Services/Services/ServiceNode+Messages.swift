@@ -62,11 +62,13 @@ extension ServiceNode {
       }
       candidacy.add(
         vote: record, of: node, watermark: watermark, removedAfter: removedAfter, isPaused: isPaused == true)
+      awaited.noteVote(of: node, now)
       if let watermark { raiseWatermark(to: watermark) }
       phase = .standing(candidacy)
     case .copy(let term, let report):
       guard case .standing(var candidacy) = phase, candidacy.term == term else { return }
       candidacy.add(report, of: node)
+      awaited.noteReport(of: node, now)
       phase = .standing(candidacy)
     case .written(let stamp):
       guard case .leading(var leadership) = phase else { return }

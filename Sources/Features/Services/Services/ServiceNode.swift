@@ -39,6 +39,7 @@ package struct ServiceNode: Sendable {
   /// Until then it waits for a verdict, and then for the promotion.
   var standsUntil = Instant.distantFuture
   var sendAt = Instant.distantFuture
+  var awaited: AwaitedReports = AwaitedReports()
   var stands = false
   /// Until then it stands because another node wants it to.
   var invitedUntil = Instant(nanoseconds: .min)
@@ -215,7 +216,7 @@ package struct ServiceNode: Sendable {
     effects.append(.persist(voter))
     candidacy.add(vote: voter.accepted, of: me, watermark: watermark, removedAfter: voter.removedAfter)
     if let report = copy.report, report.role == .leader { candidacy.add(report, of: me) } else { copy.owe(term) }
-    phase = .standing(candidacy)
+    (phase, awaited) = (.standing(candidacy), AwaitedReports(since: now))
     tell(.seal(term))
     sendAt = now + setup.retry * Self.retriesPerLook
     standsUntil = (setup.stopsWithLease ? max(now, leasedAt + setup.endsWithin) : now) + setup.patience
@@ -239,6 +240,10 @@ package struct ServiceNode: Sendable {
       if case .positions = shortage {
         comparesSince = comparesSince ?? now
         standsUntil = max(standsUntil, now + setup.retry)
+      }
+      let isOwnRunning: Bool = candidacy.copies[me] == nil && copy.running != nil
+      if shortage != .votes, awaited.isHookRunning(setup, isOwnRunning: isOwnRunning, now) {
+        standsUntil = max(standsUntil, now + setup.patience / 2)
       }
       if now >= standsUntil { handOn(to: nil, now) }
     case .handOn(let node):

@@ -41,6 +41,8 @@ package struct ServiceSetup: Hashable, Sendable {
   package var retry = TimeSpan.milliseconds(20)
   /// How long a copy may be away before it does not count any more, and a candidate without an answer keeps the lease.
   package var patience = TimeSpan.seconds(5)
+  /// A candidate waits so long for a database whose hooks are still running.
+  package var reportTimeout: TimeSpan = .seconds(45)
   /// A primary that regains its lease within this time keeps its sessions. After that it is demoted.
   package var gracePeriod: TimeSpan = .seconds(2)
   /// The same after an agent's start or a pause, when the lease takes longer to win.

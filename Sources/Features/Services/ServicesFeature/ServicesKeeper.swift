@@ -305,6 +305,8 @@ package final class ServicesKeeper: Sendable {
     setup.stopsWithLease = !service.hasCopies
     setup.endsWithin = service.demoteTimeout + timeToKill
     setup.every = service.every
+    // A replica may need its running hook, a `demote` and a `follow`, and a check after two of them.
+    setup.reportTimeout = service.timeout * 4 + service.demoteTimeout
     // A voter that has just started grants no lease for 5/4 of its length.
     setup.startGracePeriod = max(setup.startGracePeriod, service.lease * 3)
     func priority(_ node: NodeName) -> UInt16 {
