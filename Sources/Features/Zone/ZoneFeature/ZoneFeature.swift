@@ -17,7 +17,8 @@ package enum ZoneFeature: JoiningFeature {
       guard let cluster = context.cluster, let store else { return await serverParts(context) }
       let core = try ZoneCore(cluster, store: store)
       let (orders, rolling) = (
-        ZoneOrders(core), RollingKeeper(RollingCluster(core: core), directory: context.stateDirectory)
+        ZoneOrders(core),
+        RollingKeeper(RollingCluster(core: core), directory: context.stateDirectory, runDirectory: context.runDirectory)
       )
       return [
         core, SilenceWatch(core: core), orders, rolling, ServerExpiry(orders, board: context.board),

@@ -46,8 +46,8 @@ actor RollingKeeper: AgentPart {
   private var endings: [(job: RollingRun.Job, name: NodeName, fault: String?)] = []
   private var warning: String?
 
-  init(_ core: RollingCluster, directory: String) {
-    let store = RollingStore(directory: directory)
+  init(_ core: RollingCluster, directory: String, runDirectory: String) {
+    let store = RollingStore(directory: directory, runDirectory: runDirectory)
     self.core = core
     self.store = store
     do {
@@ -273,6 +273,9 @@ actor RollingKeeper: AgentPart {
         if head.record.reboots { return await core.reboot(target).map { "it could not be rebooted: \($0)" } }
         guard let command = head.command else {
           return "the saved run in \(store.path) has no command (cancel the run and start a new one)"
+        }
+        if let names = head.absentVariables {
+          return "the command lost its variables \(names.shortList) in a reboot (cancel the run and start a new one)"
         }
         guard let address = core.address(of: target) else { return "the node's address is unknown" }
         let variables = ["AFLOAT_NODE": target.name.text, "AFLOAT_ADDRESS": address.description]

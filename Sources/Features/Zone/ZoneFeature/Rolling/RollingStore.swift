@@ -1,4 +1,5 @@
-// The last rolling run in the state folder. Only root may read the file, since it holds the caller's environment until the run is over.
+// The last rolling run in the state folder. The caller's environment may hold secrets, so most of it stays in the run directory,
+// which is in memory and in no backup.
 
 internal import AgentKit
 internal import Dispatch
@@ -17,6 +18,8 @@ struct StoredRolling: Codable, Equatable, Sendable {
   var startedUnixNanoseconds: Int64
   /// Nil for reboots, and once the run is over.
   var command: RollingProgram?
+  /// The names of the command's variables that are missing from `command`. In memory, only a reboot leaves any.
+  var absentVariables: [String]?
   var record: RollingRecord
 
   /// The run knows its own drains by this author.
@@ -24,24 +27,64 @@ struct StoredRolling: Codable, Equatable, Sendable {
 }
 
 struct RollingStore: Sendable {
+  private struct Variables: Codable {
+    /// Of the run.
+    var id: String
+    var values: [String: String]
+  }
+
+  /// Shells, logins, ssh and sudo set these. They are no secrets, so a run that has no others outlasts a reboot.
+  private static let loginVariables: Set<String> = [
+    "_", "COLORTERM", "DBUS_SESSION_BUS_ADDRESS", "DISPLAY", "EDITOR", "HOME", "HOSTNAME", "LANG", "LANGUAGE",
+    "LESSCLOSE",
+    "LESSOPEN", "LOGNAME", "LS_COLORS", "MAIL", "MOTD_SHOWN", "OLDPWD", "PAGER", "PATH", "PWD", "SHELL", "SHLVL",
+    "SSH_AUTH_SOCK", "SSH_CLIENT", "SSH_CONNECTION", "SSH_TTY", "SUDO_COMMAND", "SUDO_GID", "SUDO_HOME", "SUDO_UID",
+    "SUDO_USER", "TERM", "TMUX", "TMUX_PANE", "TZ", "USER", "AFLOAT_SOCKET",
+  ]
+  private static let loginPrefixes: [String] = ["LC_", "XDG_"]
+
   private let file: StateFile<StoredRolling>
+  private let variables: StateFile<Variables>
   private let disk = DispatchQueue(label: "rolling")
 
-  init(directory: String) {
+  init(directory: String, runDirectory: String) {
     file = StateFile(directory + "/rolling.json", onDamage: .refuse, format: StoredRolling.presentFormat)
+    variables = StateFile(runDirectory + "/rolling-environment.json", onDamage: .reset)
   }
 
   var path: String { file.path }
 
-  func read() throws(StateFileError) -> StoredRolling? { try file.read().value }
+  func read() throws(StateFileError) -> StoredRolling? {
+    guard var stored = try file.read().value else { return nil }
+    if let kept = try? variables.read().value, kept.id == stored.id {
+      stored.command?.environment.merge(kept.values) { $1 }
+      stored.absentVariables = nil
+    }
+    return stored
+  }
 
   /// Writes happen in the order of the calls. `done` gets the cause of a failure.
   func write(_ stored: StoredRolling, done: @escaping @Sendable (String?) -> Void) {
     disk.async {
       do {
-        try file.write(stored)
+        try split(stored)
         done(nil)
       } catch { done("the run could not be recorded: \(error) (free up space in the state directory)") }
     }
+  }
+
+  private func split(_ whole: StoredRolling) throws {
+    var stored = whole
+    let secret = (whole.command?.environment ?? [:]).filter { name, _ in
+      !Self.loginVariables.contains(name) && !Self.loginPrefixes.contains(where: name.hasPrefix)
+    }
+    if secret.isEmpty {
+      try Files.remove(variables.path)
+    } else {
+      try variables.write(Variables(id: stored.id, values: secret))
+      for name in secret.keys { stored.command?.environment[name] = nil }
+      stored.absentVariables = secret.keys.sorted()
+    }
+    try file.write(stored)
   }
 }
