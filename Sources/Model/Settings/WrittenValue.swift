@@ -50,8 +50,8 @@ extension WrittenValue {
   /// These keys may hold credentials, at any depth below the first. All other secrets are in files.
   private static let secretKeys: [String: Set<String>] = [
     "match": ["header", "header_regex", "cookie", "query"], "headers": ["set", "add"], "respond": ["headers", "body"],
-    "check": ["headers"], "tcp": ["send", "expect"], "udp": ["send", "expect"], "requires": ["args"],
-    "alerts": ["webhook"], "postgresql": ["settings", "hba", "hba_last"],
+    "check": ["headers", "body_contains", "body_regex"], "tcp": ["send", "expect"], "udp": ["send", "expect"],
+    "requires": ["args"], "alerts": ["webhook"], "postgresql": ["settings", "hba", "hba_last"],
   ]
 
   /// The value on one line, with "…" in place of its secret parts. Nil if all of it is secret, or if it is too long.
@@ -72,12 +72,12 @@ extension WrittenValue {
     }
   }
 
-  private static func isSecret(_ keys: [String]) -> Bool {
+  static func isSecret(_ keys: [String]) -> Bool {
     keys.indices.contains { secretKeys[keys[$0]]?.isDisjoint(with: keys[($0 + 1)...]) == false }
   }
 
   /// Any text may be a URL, a path or their template. So it loses its query, and a URL's user and password.
-  private static func withoutCredentials(_ text: String) -> String {
+  static func withoutCredentials(_ text: String) -> String {
     let start = text.prefix { $0 != "?" }
     let query = start.endIndex == text.endIndex ? "" : "?…"
     guard let scheme = start.firstRange(of: "//"), let at = start[scheme.upperBound...].lastIndex(of: "@") else {

@@ -89,6 +89,6 @@ struct ApplyReport {
   }
 
   mutating func addTexts(from before: [UInt8], to after: [UInt8]) {
-    (answer.before, answer.after) = (FileText.shownWithoutSecrets(before), FileText.shownWithoutSecrets(after))
+    (answer.before, answer.after) = (FileText.redacted(before), FileText.redacted(after))
   }
 }
