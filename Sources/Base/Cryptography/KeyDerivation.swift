@@ -25,8 +25,8 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case memberInvitation = "afloat member invitation 1"
   /// The pre-shared key with which a member asks whether it was removed, from the public half of apply.key.
   case removalNotice = "afloat removal notice 1"
-  /// The seed of the authority of `api.tls: auto`, from authority.key.
-  case apiAuthority = "afloat api authority 1"
+  /// The seed of the authority of `api.tls: auto`, from authority.key. Number 1 was an authority without name constraints.
+  case apiAuthority = "afloat api authority 2"
   /// The token in the frames of the members' tunnel.
   case tunnel = "afloat tunnel 1"
 }

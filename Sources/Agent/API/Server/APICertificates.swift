@@ -18,8 +18,8 @@ package final class APICertificates: Sendable {
     state.withLock { if $0.certificates != certificates { $0 = State(certificates: certificates) } }
   }
 
-  /// Nil without a usable certificate.
-  func accept(on listener: ListenerConfiguration, name: String, _ wire: TLSWire) -> TLSSession? {
+  /// Nil without a usable certificate. A client that connects by address sends no name, so the local `address` chooses for it.
+  func accept(on listener: ListenerConfiguration, name: String, address: String?, _ wire: TLSWire) -> TLSSession? {
     var listener = listener
     listener.http2 = .no
     guard let secure = SecureListener(listener) else { return nil }
@@ -33,6 +33,6 @@ package final class APICertificates: Sendable {
       state.vault = vault
       return vault
     }
-    return vault.accept(on: secure, name: name, worker: 0, wire)
+    return vault.accept(on: secure, name: name.isEmpty ? address ?? "" : name, worker: 0, wire)
   }
 }

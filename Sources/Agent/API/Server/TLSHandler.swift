@@ -2,6 +2,7 @@
 
 internal import Control
 internal import NIOCore
+internal import Primitives
 internal import TLS
 
 final class TLSHandler: ChannelDuplexHandler {
@@ -48,7 +49,9 @@ final class TLSHandler: ChannelDuplexHandler {
   private func begin(_ context: ChannelHandlerContext) {
     switch arrived.withUnsafeBufferPointer({ ClientHello($0) }) {
     case .incomplete: return
-    case .complete(let name): session = certificates.accept(on: listener, name: name, wire)
+    case .complete(let name):
+      let address = context.localAddress?.ipAddress.flatMap { IPAddress($0) }
+      session = certificates.accept(on: listener, name: name, address: address?.description, wire)
     case .notTLS: context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: Self.plainRefusal)), promise: nil)
     case .malformed: break
     }

@@ -1,5 +1,5 @@
 // The cluster's own certificate authority, for `api.tls: auto`. Its key and name come from one shared secret, so each node makes
-// its own certificate, and the authority's certificate from any node verifies them all.
+// its own certificates, and the authority's certificate from any node verifies them all.
 
 internal import COpenSSL
 package import Control
@@ -11,40 +11,59 @@ package struct APIAuthority: Sendable {
   /// 2025 to 2099.
   private static let validity: ClosedRange<Int64> = 1_735_689_600...4_070_908_800
 
+  /// The same on all nodes with one key.
+  package let name: String
   /// PEM text.
   package let certificate: String
-  package let served: ServedCertificate
+  package let served: [ServedCertificate]
 
-  /// `seed` has 48 bytes. Nil if OpenSSL fails.
-  package init?(seed: [UInt8], names: [String], addresses: [IPAddress], now: Int64) {
-    let (authorityKey, ownKey) = (Self.key(seed: seed), Self.key(seed: nil))
-    let (authority, own) = (X509_new(), X509_new())
+  /// `seed` has 48 bytes. Nil if OpenSSL fails. Names and addresses outside `scope` are omitted.
+  /// Clients reject a whole certificate for one entry that their copy of the authority does not cover, so each entry gets its own.
+  /// - Parameter translated: addresses that clients reach through NAT. Each certificate for an address has them too.
+  package init?(
+    seed: [UInt8], scope: AuthorityScope, names: [String], addresses: [IPAddress], translated: [IPAddress], now: Int64
+  ) {
+    let (authorityKey, ownKey, authority) = (Self.key(seed: seed), Self.key(seed: nil), X509_new())
     defer {
-      for one in [authority, own] { X509_free(one) }
+      X509_free(authority)
       for one in [authorityKey, ownKey] { EVP_PKEY_free(one) }
       ERR_clear_error()
     }
-    let subjects = names.map { "DNS:\($0)" } + addresses.map { "IP:\($0)" }
-    let end = now + Self.lifetimeSeconds - 86_400
+    name = "Afloat API authority \(String(StableHash.hash(seed) >> 32, radix: 16))"
     guard
       Self.fill(
-        authority, "Afloat API authority \(String(StableHash.hash(seed) >> 32, radix: 16))", authorityKey,
-        Self.validity,
-        [NID_basic_constraints: "critical,CA:TRUE,pathlen:0", NID_key_usage: "critical,keyCertSign,cRLSign"],
-        issuer: authority, authorityKey),
-      Self.fill(
-        own, names.first ?? "afloat", ownKey, now - 86_400...end,
+        authority, name, authorityKey, Self.validity,
         [
-          NID_basic_constraints: "critical,CA:FALSE", NID_key_usage: "critical,digitalSignature",
-          NID_ext_key_usage: "serverAuth",
-          NID_subject_alt_name: subjects.joined(separator: ","), NID_authority_key_identifier: "keyid",
+          NID_basic_constraints: "critical,CA:TRUE,pathlen:0", NID_key_usage: "critical,keyCertSign,cRLSign",
+          NID_ext_key_usage: "serverAuth", NID_name_constraints: scope.constraints,
         ], issuer: authority, authorityKey),
       let certificate = Self.text({ PEM_write_bio_X509($0, authority) }),
-      let leaf = Self.text({ PEM_write_bio_X509($0, own) }),
       let key = Self.text({ PEM_write_bio_PrivateKey($0, ownKey, nil, nil, 0, nil, nil) })
     else { return nil }
-    self.certificate = certificate
-    served = ServedCertificate(identifier: "auto \(now)", names: names, isRSA: false, notAfter: end, pem: leaf + key)
+    let end = now + Self.lifetimeSeconds - 86_400
+    let entries: [(name: String, subjects: [String])] =
+      addresses.filter { scope.contains($0) }.map { address in
+        ("\(address)", ([address] + translated.filter { $0 != address }).map { "IP:\($0)" })
+      } + names.filter { scope.contains($0) }.map { ($0, ["DNS:\($0)"]) }
+    var served: [ServedCertificate] = []
+    for entry in entries {
+      let own = X509_new()
+      defer { X509_free(own) }
+      guard
+        Self.fill(
+          own, "Afloat API", ownKey, now - 86_400...end,
+          [
+            NID_basic_constraints: "critical,CA:FALSE", NID_key_usage: "critical,digitalSignature",
+            NID_ext_key_usage: "serverAuth", NID_subject_alt_name: entry.subjects.joined(separator: ","),
+            NID_authority_key_identifier: "keyid",
+          ], issuer: authority, authorityKey),
+        let leaf = Self.text({ PEM_write_bio_X509($0, own) })
+      else { return nil }
+      served.append(
+        ServedCertificate(
+          identifier: "auto \(now) \(entry.name)", names: [entry.name], isRSA: false, notAfter: end, pem: leaf + key))
+    }
+    (self.certificate, self.served) = (certificate, served)
   }
 
   /// A P-256 key: a random one, or seed mod (n − 1) + 1.

@@ -1,4 +1,4 @@
-// This node's certificate for `api.tls: auto`. It lives in memory, and is made again for other addresses and after a month.
+// This node's certificates for `api.tls: auto`. They live in memory, and are made again for other addresses and after a month.
 
 internal import Certificates
 internal import Control
@@ -10,19 +10,30 @@ internal import Settings
 struct AutomaticCertificate: Sendable {
   struct Terms: Equatable, Sendable {
     let seed: [UInt8]
+    /// The same on all members.
+    let scope: AuthorityScope
     let names: [String]
     let addresses: [IPAddress]
+    let translated: [IPAddress]
 
     init?(_ loaded: LoadedConfiguration, node: NodeName) {
       guard let key = loaded.authorityKey else { return nil }
       let configuration = loaded.configuration
+      let (members, vips) = (configuration.cluster?.members ?? [], configuration.vips.flatMap(\.addresses))
       let listening = configuration.apiEndpoints(of: node).map(\.address)
-      let own = configuration.cluster?.members.first { $0.name == node }?.addresses ?? []
-      let all = listening.contains(where: \.isUnspecified) ? NetlinkConnection.ownAddresses() : []
-      let vips = configuration.vips.flatMap(\.addresses).map(\.address)
+      let isEverywhere = listening.contains(where: \.isUnspecified)
+      let all = isEverywhere ? NetlinkConnection.ownAddresses().filter { !$0.isLinkLocal } + vips.map(\.address) : []
       seed = KeyDerivation.derive(.apiAuthority, from: key, byteCount: 48)
-      names = [node.text] + Set([Host.name, "localhost"]).filter { $0 != node.text && NodeName.isValid($0) }.sorted()
-      addresses = Set(listening + own + all + vips).filter { !$0.isUnspecified }.sorted()
+      names = Set([node.text, Host.name, "localhost"].map { $0.lowercased() }).sorted()
+      addresses = Set(listening + all).filter { !$0.isUnspecified }.sorted()
+      translated = configuration.vips.filter { $0.isTranslated(by: configuration.cloud) }.flatMap(\.addresses).map(
+        \.address)
+      scope =
+        members.isEmpty
+        ? AuthorityScope(names: names, networks: [], addresses: addresses)
+        : AuthorityScope(
+          names: members.map(\.name.text), networks: vips,
+          addresses: members.flatMap(\.addresses) + listening.filter { !$0.isUnspecified })
     }
   }
 
@@ -32,9 +43,17 @@ struct AutomaticCertificate: Sendable {
   private(set) var authority: APIAuthority?
   private var made: (terms: Terms?, at: Int64) = (nil, 0)
 
+  var export: AuthorityExport.Exported? {
+    guard let authority, let terms = made.terms else { return nil }
+    return AuthorityExport.Exported(name: authority.name, scope: terms.scope)
+  }
+
   mutating func follow(_ terms: Terms?, now: Int64) {
     guard terms != made.terms || !Self.usableAges.contains(now - made.at) || authority == nil else { return }
-    authority = terms.flatMap { APIAuthority(seed: $0.seed, names: $0.names, addresses: $0.addresses, now: now) }
+    authority = terms.flatMap {
+      APIAuthority(
+        seed: $0.seed, scope: $0.scope, names: $0.names, addresses: $0.addresses, translated: $0.translated, now: now)
+    }
     made = (terms, now)
   }
 }

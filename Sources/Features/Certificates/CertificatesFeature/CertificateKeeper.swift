@@ -37,6 +37,7 @@ final class CertificateKeeper: AgentPart {
     /// The state directory has the certificates in use.
     var isSaved: Bool = false
     var automatic = AutomaticCertificate()
+    var export: AuthorityExport
     lazy var loneSecret = SecureRandom.bytes(32)
   }
 
@@ -50,11 +51,13 @@ final class CertificateKeeper: AgentPart {
   private let toldFacts: Mutex<[String: CheckFacts]> = Mutex([:])
   private let missing: Mutex<MissingCertificates> = Mutex(MissingCertificates())
   private let renewals = Mutex<[String: Renewal]>([:])
+  private let exportWarning: Mutex<String?> = Mutex(nil)
   private let context: FeatureContext
 
   /// The supervisor must not run yet: its first balancer starts with the material of `plan`.
   init(plan: CertificatePlan, _ context: FeatureContext) {
-    work = Mutex(Work(plan: plan, secured: SecuredNames(stateDirectory: context.stateDirectory)))
+    let export = AuthorityExport(stateDirectory: context.stateDirectory, hasAuthority: plan.automatic != nil)
+    work = Mutex(Work(plan: plan, secured: SecuredNames(stateDirectory: context.stateDirectory), export: export))
     self.context = context
     work.withLock { work in
       work.sent = material(&work)
@@ -70,11 +73,26 @@ final class CertificateKeeper: AgentPart {
   func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
     table.get(Endpoints.certificates) { _ in self.rows }
     table.get(Endpoints.authority) { _ in
-      guard let pem = await self.perform({ $0.automatic.authority?.certificate }) else {
+      guard let pem = await self.perform({ self.exportAuthority(&$0) }) else {
         throw Refusal(.notFound, "this node has no built-in CA for its API (set `api.tls: auto`)")
       }
       return APIAuthorityCertificate(pem: pem)
     }
+  }
+
+  /// The other members learn of the export, so that an export on any member ends the warnings of all.
+  private func exportAuthority(_ work: inout Work) -> String? {
+    guard let exported = work.automatic.export else { return nil }
+    work.export.note(exported)
+    showExport(&work)
+    context.cluster?.peers.send(AuthorityExport.Message.authorityExported(exported), to: nil)
+    return work.automatic.authority?.certificate
+  }
+
+  private func showExport(_ work: inout Work) {
+    if work.automatic.authority != nil { work.export.begin() }
+    let warning = work.automatic.export.flatMap(work.export.warning)
+    exportWarning.withLock { $0 = warning }
   }
 
   func step(_ step: inout ClusterStep) {
@@ -107,6 +125,12 @@ final class CertificateKeeper: AgentPart {
   }
 
   func receive(_ event: PeerEvent) {
+    if case .authorityExported(let exported)? = event.message(AuthorityExport.Message.self) {
+      begin {
+        $0.export.note(exported)
+        self.showExport(&$0)
+      }
+    }
     guard case .certificateGaps(let report)? = event.message(CertificateGaps.Message.self) else { return }
     gaps.withLock { $0.receive(report, from: event.peer, now: Clock.monotonic) }
   }
@@ -134,6 +158,7 @@ final class CertificateKeeper: AgentPart {
       sources.conditions.append(Condition(.certificateUnusable, .pool(pool), "pool \(pool): \(outage)"))
     }
     sources.warn(.certificateWarning, .certificates, view.warnings)
+    sources.warn(.certificateWarning, .certificates, exportWarning.withLock { $0 })
     sources.warn(.certificateNameLost, .certificates, Array(namesLost.values.sorted().prefix(Self.maximumEvents)))
   }
 
@@ -277,7 +302,9 @@ final class CertificateKeeper: AgentPart {
     // The balancer must not hold the API's keys.
     let ofFiles = material.listeners.removeValue(forKey: Configuration.API.listenerName)?.certificates ?? [:]
     work.automatic.follow(work.plan.automatic ?? work.staged?.automatic, now: now)
-    context.serveAPI(work.automatic.authority.map { [$0.served.identifier: $0.served] } ?? ofFiles)
+    let automatic = work.automatic.authority?.served.map { ($0.identifier, $0) }
+    context.serveAPI(automatic.map { Dictionary($0) { first, _ in first } } ?? ofFiles)
+    showExport(&work)
     work.secured.note(material, of: work.plan.listeners + (work.staged?.listeners ?? []))
     for name in material.listeners.keys {
       material.listeners[name]?.securedNames = work.secured.names[name]
