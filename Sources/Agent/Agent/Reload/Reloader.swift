@@ -22,6 +22,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   private let supervisor: Supervisor
   private let cluster: Cluster?
   private let events: EventLog
+  private let logger: Logger
   private let parts: [any AgentPart]
   private let overrides: any PoolOverrides
   private let registry: (any ServerRegistry)?
@@ -51,7 +52,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     plan = context.plan
     board = context.board
     cluster = context.cluster
-    events = context.events
+    (events, logger) = (context.events, context.logger)
     registry = parts.first(offering: (any ServerRegistry).self)
     history = ConfigurationHistory(directory: directories.state)
   }
@@ -60,6 +61,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   @discardableResult
   func keep(_ file: FileContents, evenIfSame: Bool = false) -> String? {
     fileInForce = file
+    for message in ConfigurationPrivacy(file: options.configurationFile).enforce() { logger.notice("\(message)") }
     do {
       try EarlierDefaults(stateDirectory: directories.state).note(file.bytes, hasThem: !plan.earlierDefaults.isEmpty)
       try history.keep(

@@ -64,7 +64,7 @@ struct Rollback {
   /// Returns the warnings.
   func write() throws -> [String] {
     do throws(SystemError) {
-      if let copy, let before { try Files.replace(copy, with: before.bytes, mode: before.mode & 0o777) }
+      if let copy, let before { try Files.replace(copy, with: before.bytes, mode: before.mode & 0o770) }
       try Files.replaceKeepingOwner(path, with: text.bytes, mode: text.mode & 0o777)
     } catch { throw Refusal(.unavailable, Sandbox.explained("\(error)")) }
     var warnings = copy.map { ["\(path) had changes that were never applied; they are saved in \($0)"] } ?? []

@@ -158,7 +158,7 @@ struct InitCommand: ParsableCommand {
         where !Files.exists(key) {
           try Files.replaceKeepingOwner(key, with: Array(KeygenCommand.newKey().utf8), mode: 0o600)
         }
-        try Files.replaceKeepingOwner(config, with: Array(file.text.utf8), mode: 0o644)
+        try Files.replaceKeepingOwner(config, with: Array(file.text.utf8), mode: 0o600)
         return true
       }
       var editor = ConfigurationEditor(present)

@@ -102,12 +102,15 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
       try Files.changeMode(place, to: (directoryModes[directory] ?? 0o755) & 0o777)
       try Files.synchronizeDirectory(of: place)
     }
-    try Files.replaceKeepingOwner(path, with: file.bytes, mode: file.mode)
+    try Files.replaceKeepingOwner(path, with: file.bytes, mode: isConfiguration(name) ? file.mode & 0o770 : file.mode)
     // Without that group on this machine, root's is the safe one.
     if file.group != Files.group(of: path) {
       try Files.changeGroup(path, to: file.group.flatMap { Files.faultOfGroup($0) == nil ? $0 : nil } ?? "root")
     }
   }
+
+  /// The configuration file and its saved copies may hold secrets, so other users never get a permission for them.
+  private func isConfiguration(_ name: String) -> Bool { name == mainName || name.hasPrefix(mainName + ".") }
 
   /// Edits of the configuration file that a failed trial has taken back.
   var undoneEdits: [String] {

@@ -238,6 +238,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     }
     bundle.files.merge(draft.files) { $1 }
     bundle.isRollback = draft.isRollback
+    bundle.main.mode &= 0o770
     bundle.owned += draft.removed
     for name in draft.removed { bundle.files[name] = nil }
     return (bundle, collector.warnings)
