@@ -21,6 +21,8 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case acmeAccount = "afloat acme account 1"
   /// The key that signs the versions of `afloat apply`, from apply.key.
   case versions = "afloat versions 1"
+  /// The key that encrypts the files which `afloat apply` withholds from witnesses, from apply.key.
+  case sealedFiles = "afloat sealed files 1"
   /// The identity and the pre-shared key of a member's invitation, from its secret.
   case memberInvitation = "afloat member invitation 1"
   /// The pre-shared key with which a member asks whether it was removed, from the public half of apply.key.

@@ -112,6 +112,12 @@ package enum Files {
 
   package static func isExecutable(_ path: String) -> Bool { access(path, X_OK) == 0 }
 
+  /// True for a file, and for a directory with a visible file below it. The kernel's limit on links in a path ends a loop of them.
+  package static func hasContent(_ path: String) -> Bool {
+    guard exists(path) else { return false }
+    return (try? names(in: path))?.contains { !$0.hasPrefix(".") && hasContent("\(path)/\($0)") } ?? true
+  }
+
   package static func changeMode(_ path: String, to mode: UInt32) throws(SystemError) {
     try checkedCall("set the mode of \(path)") { chmod(path, mode_t(mode)) }
   }

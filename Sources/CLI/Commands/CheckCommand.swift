@@ -47,13 +47,17 @@ struct CheckCommand: ParsableCommand {
     }
     do throws(SettingsError) {
       let loaded = try LoadedConfiguration.load(
-        path: file, mayLackKeys: true, read: Self.read, networks: NetlinkConnection.ownNetworks)
+        path: file, mayLackKeys: true, read: Self.read, networks: NetlinkConnection.ownNetworks
+      ) {
+        let node = try? $0.nodeName(option: nil, hostname: Host.name)
+        $0.omitAbsentSecrets(ifWitness: node, file: file, isPresent: Files.hasContent)
+      }
       let configuration = loaded.configuration
       try configuration.refuseUnusable(file: file, program: Files.faultOfProgram, group: Files.faultOfGroup)
       try configuration.refuseVoidAccessRules(file: file)
       let ofCertificates = try configuration.checkCertificates(file: file, mayLackFiles: true)
-      let ofUpdates =
-        (configuration.dns?.update).flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []
+      let update = configuration.needsUpdateSecret ? configuration.dns?.update : nil
+      let ofUpdates = update.flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []
       var remarks: [String] = configuration.warnings + ofCertificates + ofUpdates
       remarks += configuration.machineWarnings(
         program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup,

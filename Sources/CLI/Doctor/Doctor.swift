@@ -148,7 +148,11 @@ package struct Doctor: Sendable {
   private func load(_ findings: inout [Finding]) -> LoadedConfiguration? {
     do throws(SettingsError) {
       let loaded = try LoadedConfiguration.load(
-        path: configurationFile, read: Self.read, networks: NetlinkConnection.ownNetworks)
+        path: configurationFile, read: Self.read, networks: NetlinkConnection.ownNetworks
+      ) {
+        let name = try? $0.nodeName(option: node ?? agent?.node, hostname: Host.name)
+        $0.omitAbsentSecrets(ifWitness: name, file: configurationFile, isPresent: Files.hasContent)
+      }
       let warnings =
         loaded.configuration.warnings
         + loaded.configuration.machineWarnings(

@@ -11,10 +11,7 @@ extension Configuration {
   func alertFileWarnings(_ exists: (String) -> Bool) -> [String] {
     var warnings: [String] = []
     for receiver in alerts {
-      var paths: [String?] = [receiver.authoritiesFile, receiver.keyFile]
-      if case .webhookFile(let path) = receiver.way { paths.append(path) }
-      if case .smtp(_, let relay) = receiver.way { paths.append(relay.passwordFile) }
-      for case let path? in paths where !exists(path) {
+      for path in receiver.files where !exists(path) {
         warnings.append("alerts to \(receiver.name) need \(path), which does not exist on this node")
       }
     }
@@ -32,6 +29,16 @@ extension Configuration {
       case .smtp, .webhook, .webhookFile: nil
       }
     }
+  }
+}
+
+extension Receiver {
+  /// The files that a node reads to send an alert.
+  var files: [String] {
+    var paths: [String?] = [authoritiesFile, keyFile]
+    if case .webhookFile(let path) = way { paths.append(path) }
+    if case .smtp(_, let relay) = way { paths.append(relay.passwordFile) }
+    return paths.compactMap(\.self)
   }
 }
 

@@ -120,6 +120,8 @@ package struct Configuration: Equatable, Sendable {
   /// By site, in a cluster that spans sites. Until `localize`, `dns` is that of the first site.
   var siteVariants: [String: SiteVariant] = [:]
   package var siteKeyFiles: [KeyFile] = []
+  /// False on a witness, which needs no credentials for `dns.update`.
+  package var needsUpdateSecret: Bool = true
   package var log = Log()
   package var api = API()
   package var haproxy: HAProxy = HAProxy()

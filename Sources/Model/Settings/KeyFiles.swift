@@ -82,9 +82,10 @@ package struct LoadedConfiguration: Sendable {
   /// Reads and validates the file at `path` and the keys that it names. Throws all errors at once.
   /// `mayLackKeys`: an absent key file is no error, as when a configuration is checked away from its nodes. `networks`: see
   /// `Configuration.parse`. `mayLackPages`: an absent error page is only a warning, so that it keeps no agent from starting.
+  /// `adapt` may change the configuration before its files are read.
   package static func load(
     path: String, mayLackKeys: Bool = false, mayLackPages: Bool = false, read: ReadFile,
-    networks: @escaping (String) -> [AddressPrefix] = { _ in [] }
+    networks: @escaping (String) -> [AddressPrefix] = { _ in [] }, adapt: (inout Configuration) -> Void = { _ in }
   ) throws(SettingsError) -> LoadedConfiguration {
     let start = Position(line: 1, column: 1)
     let file: FileContents
@@ -93,7 +94,8 @@ package struct LoadedConfiguration: Sendable {
     } catch {
       throw SettingsError(file: path, problems: [Problem(start, "cannot read the configuration: \(error.cause)")])
     }
-    let configuration = try Configuration.parse(file.bytes, file: path, networks: networks)
+    var configuration = try Configuration.parse(file.bytes, file: path, networks: networks)
+    adapt(&configuration)
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
     var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys || mayLackPages, read: read)
     problems += loaded.configuration.loadPasswords(mayLackFiles: mayLackKeys, mustStart: mayLackPages, read: read)

@@ -63,7 +63,8 @@ package struct ConfigurationHistory: Sendable {
 
   /// Only while no agent runs.
   package func rollBack(to number: Int?, file: String) throws -> APIReloadAnswer {
-    try Rollback(to: number, of: file, self, fixesFile: true).writeOffline()
+    try Rollback(to: number, of: file, self, fixesFile: true).writeOffline(
+      storedName: StoredName(in: directory + "/..").name)
   }
 
   /// Keeps `bytes` unless they are what was accepted last; drops what is beyond the limit. On the disk on return.

@@ -177,7 +177,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   {
     try refusing {
       let path = options.configurationFile
-      var loaded = try ConfigurationFiles.load(path, text: file, others: others)
+      var loaded = try ConfigurationFiles.load(path, text: file, others: others) { _ in plan.node }
       let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name, former: plan.node)
       loaded.configuration.localize(for: node)
       loaded.configuration.bondSilence = Bond.longestSilence(of: loaded.configuration.cluster?.interfaces ?? [])

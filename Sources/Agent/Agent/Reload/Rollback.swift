@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Kernel
+internal import Primitives
 internal import Settings
 
 struct Rollback {
@@ -78,9 +79,13 @@ struct Rollback {
   }
 
   /// Without an agent. The next start reads the file.
-  func writeOffline() throws -> APIReloadAnswer {
+  func writeOffline(storedName: NodeName?) throws -> APIReloadAnswer {
     let loaded: LoadedConfiguration
-    do throws(SettingsError) { loaded = try ConfigurationFiles.load(path, text: text, mayLackPages: true) } catch {
+    do throws(SettingsError) {
+      loaded = try ConfigurationFiles.load(path, text: text, mayLackPages: true) {
+        try? $0.nodeName(option: storedName?.text, hostname: Host.name)
+      }
+    } catch {
       throw Refusal(.conflict, "configuration \(number) is no longer valid: \(error.lines.joined(separator: "; "))")
     }
     return APIReloadAnswer(

@@ -45,9 +45,14 @@ struct StartingFile {
   private init(_ options: AgentOptions, text: FileContents?, isBare: Bool) throws {
     let path = options.configurationFile
     contents = isBare ? nil : text ?? (try? ConfigurationFiles.read(path))
-    var loaded = isBare ? .ofBareServer : try ConfigurationFiles.load(path, text: contents, mayLackPages: true)
-    node = try loaded.configuration.nodeName(
-      option: options.node, hostname: Host.name, former: StoredName(in: options.stateDirectory).name)
+    func name(in configuration: Configuration) throws -> NodeName {
+      try configuration.nodeName(
+        option: options.node, hostname: Host.name, former: StoredName(in: options.stateDirectory).name)
+    }
+    var loaded =
+      isBare
+      ? .ofBareServer : try ConfigurationFiles.load(path, text: contents, mayLackPages: true) { try? name(in: $0) }
+    node = try name(in: loaded.configuration)
     loaded.configuration.localize(for: node)
     loaded.configuration.bondSilence = Bond.longestSilence(of: loaded.configuration.cluster?.interfaces ?? [])
     self.loaded = loaded

@@ -1,6 +1,6 @@
 // The files of one version, by their names below the configuration's directory.
 
-internal import Primitives
+package import Primitives
 
 package struct Bundle: Codable, Equatable, Sendable {
   /// A larger bundle is refused.
@@ -10,6 +10,8 @@ package struct Bundle: Codable, Equatable, Sendable {
   /// Hand-edited files that a version has replaced are kept below this directory.
   package static let editedDirectory = "edited"
   package static let privateKeyName = "apply.key"
+  /// The format of a bundle with `sealed` files. All others have format 1.
+  package static let sealedFormat: Int = 2
 
   package struct File: Equatable, Sendable {
     package var bytes: [UInt8]
@@ -38,13 +40,21 @@ package struct Bundle: Codable, Equatable, Sendable {
   package var replaces: [UInt64] = []
   /// Each version inherits it from the last one. Nil from an older release.
   package var secretHistory: SecretHistory?
+  /// Encrypted files. A member that has opened them has them in `files` too.
+  package var sealed: [String: File]?
+  /// All members were known to have this level, so the next version need not reach them all to be sealed. Nil from an older release.
+  package var level: ProtocolLevel?
 
   package init(main: File) { self.main = main }
+
+  /// The sealed files that this member cannot open.
+  package var withheld: [String] { (sealed ?? [:]).keys.filter { files[$0] == nil }.sorted() }
 
   /// True if a member removes its earlier version's file of this name.
   package func removes(_ name: String) -> Bool {
     func covers(_ place: String) -> Bool { name == place || name.hasPrefix(place + "/") }
-    return files[name] == nil && owned.contains(where: covers) && links?.contains(where: covers) != true
+    return files[name] == nil && sealed?[name] == nil && owned.contains(where: covers)
+      && links?.contains(where: covers) != true
   }
 
   package static func isValid(name: String) -> Bool {

@@ -21,7 +21,7 @@ struct ApplyPlace: ClusterReading, Sendable {
     directory = ConfigurationDirectory(file: path, stateDirectory: context.stateDirectory)
     former = FormerMembers(stateDirectory: context.stateDirectory)
     formerState = FormerState(directory: context.stateDirectory)
-    store = BundleStore(stateDirectory: context.stateDirectory)
+    store = BundleStore(stateDirectory: context.stateDirectory, keyDirectory: directory.root)
   }
 
   /// A dead member stays connected for some seconds, and its reports stop sooner. A removed member's last report may come late.

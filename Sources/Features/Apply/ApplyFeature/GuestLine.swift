@@ -16,8 +16,8 @@ internal import Primitives
 internal import TLS
 
 enum GuestFrame: Codable, Sendable {
-  /// By interface.
-  case hello(name: NodeName, networks: [String: [AddressPrefix]])
+  /// The networks are by interface. Release 0.3.0 sends no level.
+  case hello(name: NodeName, networks: [String: [AddressPrefix]], level: ProtocolLevel?)
   /// `files` are needed, but no bundle carries them. `endpoints` will get the machine's heartbeats.
   case offer(binds: [Endpoint], files: [String], endpoints: [Endpoint]?, databases: [NeededDatabase]?)
   case listening

@@ -24,6 +24,6 @@ package enum SitesFeature: Feature {
 
 extension Configuration {
   var updateKeyWarnings: [String] {
-    (dns?.update).flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []
+    (needsUpdateSecret ? dns?.update : nil).flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []
   }
 }

@@ -178,7 +178,7 @@ actor ApplyWorker: ClusterReading {
     guard let bundle = place.store.bundle(version.content) else {
       throw Postponed(reason: "no reachable member has the files of this configuration version")
     }
-    guard bundle.format == 1 else {
+    guard bundle.format <= Bundle.sealedFormat else {
       throw Refusal(
         .conflict, "this member's Afloat release is too old to read the configuration sent to it (upgrade Afloat)")
     }
@@ -213,6 +213,7 @@ actor ApplyWorker: ClusterReading {
           + "and such a change cannot be undone if the trial fails",
         advice: "compare the new file with this member's current one, or use --watch 0 to apply it without a trial")
     }
+    try WitnessSecrets(place: place).checkIsComplete(bundle)
     if !terms.isForced { try checkSecrets(in: bundle) }
     let running = try await accepted(agent)
     let local = LocalFiles(place)
@@ -283,6 +284,7 @@ actor ApplyWorker: ClusterReading {
   private func localBundle(of version: Version) async throws -> Bundle {
     var bundle = try await fetch(version)
     let isForced = forcedVersion == version.id
+    if version.members.contains(plan.node) { try WitnessSecrets(place: place).checkIsComplete(bundle) }
     if !isForced, watch == nil, version.members.contains(plan.node) { try checkSecrets(in: bundle) }
     let kept = LocalFiles(place).kept(beside: bundle, isForced: isForced)
     bundle.files.merge(kept) { $1 }
@@ -358,6 +360,7 @@ actor ApplyWorker: ClusterReading {
     // The operator's edits are either committed now, or the installer keeps them.
     try place.directory.ofEdits.writeJournal(nil)
     try installer.install(bundle, over: installed)
+    try WitnessSecrets(place: place).discardEarlier(than: bundle)
     var terms = ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)")
     terms.needsOwnNumber = installed?.files ?? bundle.files != bundle.files && numberedVersion != version.id
     let outcome = try await load(bundle.main.contents, terms, agent)

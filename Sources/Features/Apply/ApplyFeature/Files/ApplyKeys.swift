@@ -11,6 +11,8 @@ internal import Settings
 struct ApplyKeys: Sendable {
   static let publicName = "apply.pub"
 
+  /// The content of apply.key.
+  let secret: [UInt8]?
   let signing: SigningKey?
   private let publicKey: [UInt8]
 
@@ -26,7 +28,8 @@ struct ApplyKeys: Sendable {
       }
       return key
     }
-    signing = try read(Bundle.privateKeyName, forbidding: 0o077).map(SigningKey.init)
+    secret = try read(Bundle.privateKeyName, forbidding: 0o077)
+    signing = secret.map(SigningKey.init)
     let found = if let signing { Optional(signing.publicKey) } else { try read(Self.publicName, forbidding: 0o022) }
     guard let publicKey = found else {
       throw Refusal(

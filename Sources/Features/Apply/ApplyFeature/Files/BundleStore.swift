@@ -44,11 +44,14 @@ final class BundleStore: Sendable {
 
   let recordFile: StateFile<ApplyRecord>
   private let directory: String
+  /// The directory of apply.key.
+  private let keyDirectory: String
   private let logFile: StateFile<Log>
   private let log: Mutex<[Entry]>
   private let served = Mutex<(content: String, bytes: [UInt8])?>(nil)
 
-  init(stateDirectory: String) {
+  init(stateDirectory: String, keyDirectory: String) {
+    self.keyDirectory = keyDirectory
     directory = stateDirectory + "/apply"
     recordFile = StateFile(directory + "/record.json", onDamage: .setAside(alsoIfUnreadable: false), format: 1)
     logFile = StateFile(directory + "/versions.json", onDamage: .reset, format: 1)
@@ -88,10 +91,15 @@ final class BundleStore: Sendable {
     }
   }
 
-  /// Nil if it is missing or damaged.
+  /// Nil if it is missing or damaged. It has the sealed files that this member's apply.key opens.
   func bundle(_ content: String) -> Bundle? {
-    bytes(content).flatMap { try? JSONDecoder().decode(Bundle.self, from: Data($0)) }
+    let bundle = bytes(content).flatMap { try? JSONDecoder().decode(Bundle.self, from: Data($0)) }
+    return bundle?.sealed == nil ? bundle : bundle?.opened(applyKey: try? ApplyKeys(in: keyDirectory).secret)
   }
+
+  /// The digests of all stored bundles.
+  func contents() throws -> [String] { try Files.names(in: directory + "/bundles") }
+  func remove(_ content: String) throws { try Files.remove(path(content)) }
 
   /// Returns the digest.
   func put(_ bundle: Bundle) throws -> String {
@@ -133,19 +141,19 @@ final class BundleStore: Sendable {
       \.content)
     // Bundles from before the clock was set back must not pass for the newest.
     let now: Int64 = Clock.unixNanoseconds
-    let loose = ((try? Files.names(in: directory + "/bundles")) ?? []).filter { !needed.contains($0) }.map {
+    let loose = ((try? contents()) ?? []).filter { !needed.contains($0) }.map {
       (name: $0, age: now.distance(to: (try? FileStamp(path: path($0)))?.changedUnixNanoseconds ?? 0).magnitude)
     }
     for (rank, one) in loose.sorted(by: { $0.age < $1.age }).enumerated()
     where rank >= Self.maximumLooseCount || one.age > Self.graceNanoseconds {
-      try? Files.remove(path(one.name))
+      try? remove(one.name)
     }
   }
 
   /// For a member that leaves, or joins anew. The bundles hold the cluster's key, and no start may fall back to an earlier file.
   func clear() throws {
     try Files.makeDirectories(directory, mode: 0o700)
-    for name in try Files.names(in: directory + "/bundles") { try Files.remove(path(name)) }
+    for content in try contents() { try remove(content) }
     for file in [logFile.path, recordFile.path] { try Files.remove(file) }
     log.withLock { $0 = [] }
     let history = directory + "/../configurations"

@@ -55,7 +55,9 @@ struct AddressWatch: AgentPart, ClusterReading {
 
   /// The next start reads this one.
   private var savedAddress: IPAddress? {
-    (try? ConfigurationFiles.load(place.directory.file))?.configuration.cluster?.members.first { $0.name == plan.node }?
-      .address
+    (try? ConfigurationFiles.load(place.directory.file) { _ in plan.node })?.configuration.cluster?.members.first {
+      $0.name == plan.node
+    }?
+    .address
   }
 }

@@ -83,7 +83,8 @@ final class HostWatch: AgentPart, FileWatching, ClusterReading {
 
   private var tokenHash: UInt16? {
     let (configuration, directory) = (place.board.configuration, place.directory)
-    guard configuration.cluster?.apply == true else { return nil }
+    // A witness without the tokens does not serve the API.
+    guard configuration.cluster?.apply == true, !configuration.api.listen.isEmpty else { return nil }
     let authority = configuration.api.authority.map { [$0] } ?? []
     let names = (configuration.api.token + configuration.api.readToken + authority).compactMap {
       directory.name(of: LoadedConfiguration.resolve($0.path, besides: directory.file))

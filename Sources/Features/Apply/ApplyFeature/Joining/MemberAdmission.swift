@@ -123,7 +123,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
   // MARK: A join
 
   private func admit(_ line: GuestLine, _ identity: [UInt8], _ agent: any RunningAgent) async throws {
-    guard case .hello(let name, let networks) = try await next(line), let one = find(identity) else {
+    guard case .hello(let name, let networks, let level) = try await next(line), let one = find(identity) else {
       throw Refusal(.conflict, "the invitation has expired", advice: "create a new one with afloat invite --member")
     }
     try refuseIfRevoked(one, agent)
@@ -150,13 +150,18 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
         advice: "give this machine another host name with hostnamectl set-hostname, and join again; "
           + "only if that server is gone for good, run afloat forget \(name) instead")
     }
-    let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
+    var draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
+    draft.joining = [name: level ?? .floor]
     let (configuration, directory) = (try orders.parse(draft.main.bytes), orders.place.directory)
     let named = configuration.namedFiles(in: draft.main.bytes, file: directory.file)
     let ofHolders =
       one.role == .voter ? configuration.servedDirectories + configuration.vips.compactMap(\.onChange) : []
     let needed = configuration.errorPagePaths + configuration.checkScripts.map(\.path) + ofHolders
-    let unsent = named.secrets.union(named.certificates).union(needed).filter {
+    var secrets = named.secrets.union(named.certificates)
+    if one.role == .witness, level ?? .floor >= .numbered {
+      secrets.formIntersection(configuration.filesOfWitness(file: directory.file).paths)
+    }
+    let unsent = secrets.union(needed).filter {
       Files.exists($0) && directory.name(of: $0).flatMap(directory.path) == nil
     }
     let endpoints = member.addresses.map { Endpoint(address: $0, port: plan.cluster.group.port) }

@@ -41,7 +41,7 @@ struct MemberJoin {
     if let cluster = try joinedCluster(invitation) { return cluster }
     Host.ignoreBrokenPipes()
     let line = try connect(to: endpoint, invitation)
-    try line.send(.hello(name: order.name, networks: NetlinkConnection.ownNetworks()))
+    try line.send(.hello(name: order.name, networks: NetlinkConnection.ownNetworks(), level: .current))
     var bytes: [UInt8] = []
     for _ in 0..<BundleStore.Piece.maximumCount + 2 {
       switch try next(line) {
@@ -84,7 +84,7 @@ struct MemberJoin {
     // A member that was removed while it was off still has its old file.
     let wasUsed = (try? Files.read(invitationPath, limit: 256))?.elementsEqual(invitation.identity.utf8) == true
     guard wasUsed || order.hasPeers,
-      let cluster = (try? ConfigurationFiles.load(order.configurationFile))?.configuration.cluster,
+      let cluster = (try? ConfigurationFiles.load(order.configurationFile) { _ in order.name })?.configuration.cluster,
       cluster.members.contains(where: { $0.name == order.name }),
       cluster.members.contains(where: { $0.name != order.name && order.core.map(\.address).contains($0.address) })
     else { throw StartFailure(refusalOfExistingFile) }
@@ -166,9 +166,13 @@ struct MemberJoin {
 
   /// The configuration file counts only once the installer has finished, so an interrupted join can be repeated.
   private func install(_ bytes: [UInt8], _ version: Version, _ key: Bundle.File?) throws -> String {
-    let store = BundleStore(stateDirectory: order.stateDirectory)
+    let store = BundleStore(stateDirectory: order.stateDirectory, keyDirectory: directory.root)
     try store.put(bytes)
-    guard var bundle = store.bundle(version.content), bundle.problem == nil else {
+    // A key from an earlier membership must open nothing on a witness.
+    if key == nil { try directory.write(nil, to: Bundle.privateKeyName, directoryModes: [:]) }
+    guard var bundle = store.bundle(version.content)?.opened(applyKey: key.flatMap { ClusterKey.parse($0.bytes) }),
+      bundle.problem == nil
+    else {
       throw JoinPostponed("the configuration files received from the cluster are corrupt (run afloat join again)")
     }
     let cluster = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster
@@ -179,7 +183,6 @@ struct MemberJoin {
     try store.put(bytes)
     try store.note(.init(version: version, configuration: StableHash.hash(bundle.main.bytes)))
     try store.recordFile.write(ApplyRecord(installed: version))
-    if key == nil { try directory.write(nil, to: Bundle.privateKeyName, directoryModes: [:]) }
     bundle.files[Bundle.privateKeyName] = key
     try Installer(directory).install(bundle, over: nil)
     try Installer(directory).finish(bundle, version, over: nil)

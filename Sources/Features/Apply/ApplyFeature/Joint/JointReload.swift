@@ -228,7 +228,7 @@ package actor JointReload: AgentPart {
   /// A file with errors counts as one with the present members, so that all of them report their errors.
   private func membersNowAndNext() -> (Set<NodeName>, Set<NodeName>) {
     let now = board.configuration.cluster?.members ?? []
-    let next = (try? ConfigurationFiles.load(path))?.configuration.cluster?.members ?? now
+    let next = (try? ConfigurationFiles.load(path) { _ in node })?.configuration.cluster?.members ?? now
     return (Set(now.map(\.name)), Set(next.map(\.name)))
   }
 

@@ -27,6 +27,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     var warnings: [String] = []
     /// Files that an operator has put into a distributed directory, and has never applied, stay on this member.
     var isRollback: Bool = false
+    /// The level of the machine that joins with this version.
+    var joining: [NodeName: ProtocolLevel] = [:]
   }
 
   let place: ApplyPlace
@@ -99,12 +101,14 @@ struct ApplyOrders: ClusterReading, Sendable {
     let content = StaticContent(of: bundle, after, in: place.directory)
     let earlier = installed.map { StaticContent(of: $0, before, in: place.directory) }
     warnings += try draft.judge(content.risks(since: earlier))
+    let (stored, exposures) = try WitnessSecrets(place: place).sealed(bundle, after, joining: draft.joining, keys)
+    warnings += exposures
     if node.isSettled, earlier?.directoryModes == content.directoryModes, running.bytes == bundle.main.bytes,
-      installed?.main.bytes == running.bytes,
+      installed?.main.bytes == running.bytes, installed?.format == stored.format,
       installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : [],
       kept.isEmpty || !draft.terms.isForced
     {
-      return await unchanged(node.record.committed?.serial ?? 0, warnings: kept + draft.warnings, agent)
+      return await unchanged(node.record.committed?.serial ?? 0, warnings: kept + draft.warnings + exposures, agent)
     }
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
@@ -124,7 +128,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     }
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
     (version.author, version.time) = ("\(draft.by ?? "root")@\(plan.node)", Clock.unixNanoseconds / 1_000_000_000)
-    version.content = try place.store.put(bundle)
+    version.content = try place.store.put(stored)
     version.signature = Hexadecimal.text(signing.sign(Array(version.signedText.utf8)))
     var terms = draft.terms
     terms.isStaged = !before.movesAddresses(to: after) && !before.changesReach(to: after)
