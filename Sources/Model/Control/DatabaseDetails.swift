@@ -90,6 +90,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var hasTLS: Bool?
   /// Its files set archive_command or archive_library.
   package var hasArchiveCommand: Bool?
+  /// Its replay is delayed or paused, so it would not stream from a new leader at once.
+  package var delaysReplay: Bool?
   /// shared_preload_libraries, by its files.
   package var preloadedLibraries: [String]?
   /// The extensions whose files this machine has.
@@ -118,6 +120,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     case walLevel = "wal_level"
     case hasTLS = "tls"
     case hasArchiveCommand = "archive_command"
+    case delaysReplay = "delays_replay"
     case preloadedLibraries = "preloaded_libraries"
     case extensions
     case alteredSettings = "altered_settings"

@@ -72,6 +72,9 @@ extension ServiceSurvey {
         remedy: "run afloat resume \(name)")
     }
     for words in copies(of: service, configured) { add(.serviceFewReplicas, "service \(name): \(words)") }
+    add(
+      .serviceFewReplicas, delayAfterFailover(of: service, configured),
+      remedy: "give a delayed replica `promote: no`, or set `strict: no`")
     for member in service.members {
       for words in agentProblems(of: member, service) + problems(of: member, service, configured) {
         add(.serviceMemberProblem, "service \(name): \(words)", nodes: [member.name])
@@ -140,6 +143,18 @@ extension ServiceSurvey {
       "each write reaches \(copies) before it is acknowledged, but the configuration asks for \(wanted)"
         + aside(service.leader, service)
     ]
+  }
+
+  /// A strict successor needs a second replica, and a delayed one streams from it only once its delay has passed.
+  private func delayAfterFailover(of service: APIService, _ configured: ServiceConfiguration) -> String? {
+    let leaders: [String] = sources.configuration.leaders(of: configured).map(\.text)
+    let replicas: [APIServiceMember] = service.members.filter { leaders.contains($0.name) && $0.name != service.leader }
+    let delayed: [String] = replicas.filter { $0.database?.delaysReplay == true }.map(\.name)
+    guard configured.keepsReplica(of: sources.configuration.cluster?.leaders.count ?? 0), !delayed.isEmpty,
+      replicas.count - delayed.count < 2
+    else { return nil }
+    return
+      "service \(service.name): after a failover, commits would wait for the delayed replay on \(delayed.shortList)"
   }
 
   /// Votes travel between the agents, on another port than the heartbeats.
