@@ -44,7 +44,7 @@ def test_settings_restarts_and_strict_mode(stage):
     assert "move the service first" in spare.run("afloat", "service", "db", "reinit", leader.name, check=False).stderr
     assert "service db has `strict: yes`" in leader.run("afloat", "drain", synchronous.name, check=False).stderr
     stray = spare.path(f"{DATA}/stray")
-    stray.touch()
+    stray.mkdir()
     leader.run("afloat", "service", "db", "reinit", spare.name, timeout=180)
     assert not stray.exists() and system.rows(spare) == 0
 
@@ -87,7 +87,7 @@ def test_running_standbys_are_adopted_and_a_slow_archive_stays_whole(stage):
     system.shell(primary, f"echo 'host replication postgres {NETWORK} trust' >> {ETC}/pg_hba.conf; systemctl start {UNIT}")
     system.sql(primary, TABLE)
     copy = f"runuser -u postgres -- pg_basebackup -h {primary.host.address} -D {DATA} -R -c fast -C -S"
-    at_once(lambda one: system.shell(one, f"rm -r {DATA}; {copy} old_{one.name}; touch {DATA}/own; systemctl start {UNIT}"), standbys)
+    at_once(lambda one: system.shell(one, f"rm -r {DATA}; {copy} old_{one.name}; mkdir {DATA}/own; systemctl start {UNIT}"), standbys)
     system.launch()
     assert system.wait_until_ok() is primary
     assert all(one.path(f"{DATA}/own").exists() for one in standbys), "a standby was copied anew"

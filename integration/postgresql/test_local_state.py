@@ -11,8 +11,8 @@ def test_reports_end_at_a_failover_and_a_node_keeps_its_files(stage):
     system = Operated(stage, SETTINGS)
     leader = system.ready_for_work()
     for machine in system.machines:
-        system.shell(machine, f"cd {DATA}; echo {machine.name} | runuser -u postgres tee server.crt log/own.log\n"
-                              "chown root:postgres server.crt; chmod 640 server.crt; sync server.crt log/own.log")
+        system.shell(machine, f"cd {DATA}; echo {machine.name} | runuser -u postgres tee server.crt notes log/own.log\n"
+                              "chown root:postgres server.crt; chmod 640 server.crt; sync server.crt notes log/own.log")
 
     system.sql(leader, "alter system set work_mem = '7MB'")
     system.wait_for_status(leader, f"ALTER SYSTEM has set work_mem on {leader.name}")
@@ -52,4 +52,4 @@ def test_reports_end_at_a_failover_and_a_node_keeps_its_files(stage):
     leader.run("afloat", "service", "db", "reinit", leader.name, timeout=120)
     system.wait_until_ok()
     with invariant():
-        assert system.shell(leader, f"cat {DATA}/server.crt || true").strip() == leader.name
+        assert system.shell(leader, f"cat {DATA}/server.crt {DATA}/notes || true").split() == [leader.name] * 2

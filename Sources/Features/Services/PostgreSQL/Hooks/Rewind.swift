@@ -64,6 +64,7 @@ extension DataCopy {
     try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
     try checkpointOnLastTimeline()
     try setAside(tlsFiles + ["postgresql.auto.conf"])
+    try setOperatorsFilesAside()
     try setAside(prepareOddFiles())
     try runRewind(from: peer, isDry: true)
     try checkRoom(forRewindFrom: peer.connect())

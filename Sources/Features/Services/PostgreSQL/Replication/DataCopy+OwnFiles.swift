@@ -1,5 +1,5 @@
-// A rewind and a new copy bring the leader's data directory. The node's own settings, certificates and logs outlast both, and so do
-// its links and sockets. They wait outside the data directory meanwhile.
+// A rewind and a new copy bring the leader's data directory. The node's own settings, certificates, logs and top-level files outlast
+// both, and so do its links and sockets. They wait outside the data directory meanwhile.
 
 internal import Glibc
 internal import Kernel
@@ -19,6 +19,33 @@ extension DataCopy {
     let top: Substring = name.prefix { $0 != "/" }
     return ["base", "global", "PG_VERSION"].contains(top)
       || top.hasPrefix("pg_") && !["pg_log", "pg_stat_tmp"].contains(top) && !top.contains(".")
+  }
+
+  /// These top-level files describe one copy of the data, or one run of its server.
+  private static let statePrefixes: [String] = [
+    "afloat.", "afloat_marks", "autoprewarm.", "backup_label", "backup_manifest", "current_logfiles",
+    "patroni.dynamic.json", "postgresql.auto.conf", "postmaster.", "tablespace_map",
+  ]
+  private static let triggerFiles: Set<String> = [
+    "logrotate", "promote", "recovery.conf", "recovery.signal", "standby.signal",
+  ]
+
+  /// Sets the operator's readable files at the top level aside. Directories stay, because extensions keep their data in them.
+  func setOperatorsFilesAside() throws(HookEnd) {
+    let files: [(name: String, status: stat)] = Files.entries(of: cluster.data).compactMap { name in
+      let path: String = "\(cluster.data)/\(name)"
+      guard !Self.isPostgreSQLs(name), !Self.triggerFiles.contains(name),
+        !Self.statePrefixes.contains(where: name.hasPrefix), let status: stat = Files.status(of: path),
+        status.st_mode & S_IFMT == S_IFREG, access(path, R_OK) == 0
+      else { return nil }
+      return (name, status)
+    }
+    try Files.makeOwnDirectory(aside)
+    let device: dev_t? = Files.status(of: aside)?.st_dev
+    let bytes: UInt64 = files.filter { $0.status.st_dev != device }.reduce(0) { $0 + UInt64($1.status.st_size) }
+    if bytes > 0 { try checkRoom([(aside, bytes)], for: "keeping your files from \(cluster.data)") }
+    // After an interrupted rewind, the files here are the leader's.
+    if cluster.state.phase != .torn { try setAside(files.map(\.name)) }
   }
 
   /// The data directory, the WAL directory and the tablespaces.

@@ -135,6 +135,7 @@ struct DataCopy {
   func beginSwap(from leader: NodeName) throws(HookEnd) {
     let isSame: Bool = ControlFile(in: cluster.data)?.identity == ControlFile(in: newData)?.identity
     try setAside(tlsFiles + (isSame ? ["postgresql.auto.conf"] : []))
+    try setOperatorsFilesAside()
     // An odd directory would keep the old data from being removed.
     _ = try prepareOddFiles()
     setLogsAside()
