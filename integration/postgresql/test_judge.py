@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.postgresql.database_judge import RANGE, Read, Write, judge, longest_gap
+from support.postgresql.database_judge import RANGE, Read, Write, judge, longest_gap, reads_of_deposed
 
 
 def write(number, at, node="n1", timeline=1, result="acknowledged"):
@@ -43,6 +43,12 @@ def test_a_planted_fault_is_found(fault, writes, reads, there):
 def test_hosts_do_not_miss_each_others_writes():
     other = RANGE
     assert judge([*HISTORY, write(other, 1)], [Read(frozenset([other]), other - 1, "n1", 5, 5.1)], [*ALL, other]).stale_reads == 0
+
+
+def test_a_read_of_a_deposed_primary_is_found():
+    writes = [*HISTORY, write(RANGE, 10, "n2", 2)]
+    early, late, replica, successor = (Read(frozenset(), 0, "n1", at, at + 0.1, line) for at, line in ((10, 1), (11, 1), (11, 0), (11, 2)))
+    assert reads_of_deposed(writes, [early, late, replica, successor]) == [late]
 
 
 def test_the_gap_counts_from_and_to_the_edges():

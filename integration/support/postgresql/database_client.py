@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """A client host of a database behind a VIP: writers that insert numbers, each in a transaction of its own, and a reader.
 
-    database_client.py ADDRESS FIRST
+    database_client.py ADDRESS FIRST [OWN]
+
+With OWN, it is a light client on a member: it tries that address before the VIP, and stays only on a primary.
 
 Numbers count from FIRST. A line of JSON on standard output tells of each write and read that ended, and how.
 
@@ -26,6 +28,8 @@ from psycopg2 import extensions
 
 WRITERS = 4
 PAUSE = 0.02
+# Each try at a replica costs that server a process.
+MEMBER_PAUSE = 0.2
 CONNECT_PATIENCE = 0.2
 # A SYN that nobody answers is replaced after so long; the kernel would repeat it after a second.
 SYN_PATIENCE = 0.03
@@ -38,7 +42,8 @@ GIVE_UP = 20.0
 READ_BACK = 200
 
 INSERT = "insert into judged (number) values (%s) returning node, timeline, extract(epoch from at)::float8"
-READ = "select judge_node(), array(select number from judged where number > %s and number < %s)"
+READ = """select judge_node(), array(select number from judged where number > %s and number < %s), case when pg_is_in_recovery() then 0
+    else ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int end"""
 
 
 def settle(moved: asyncio.Future[None]) -> None:
@@ -74,19 +79,27 @@ async def accepted(connection: Any) -> bool:
 class Client:
     """What the writers and the reader of this host share."""
 
-    def __init__(self, address: str, first: int) -> None:
-        self.address = address
+    def __init__(self, address: str, first: int, own: str = "") -> None:
+        self.addresses = [own, address] if own else [address]
+        self.pause = MEMBER_PAUSE if own else PAUSE
+        self.session = "primary" if own else "any"
         self.first = first
         self.numbers: Iterator[int] = itertools.count(first)
         self.newest = first
         self.hanging: set[asyncio.Task[bool]] = set()
 
     async def connect(self) -> Any:
+        for address in self.addresses:
+            if connection := await self.connect_to(address):
+                return connection
+        return None
+
+    async def connect_to(self, address: str) -> Any:
         """A new connection, or None. A try that hangs is joined by others, so a busy server has more time than a silent one takes."""
         tries: set[asyncio.Task[Any]] = set()
         try:
             for _ in range(TRIES):
-                tries.add(asyncio.create_task(self.connect_once()))
+                tries.add(asyncio.create_task(self.connect_once(address)))
                 done, _ = await asyncio.wait(tries, timeout=CONNECT_PATIENCE, return_when=asyncio.FIRST_COMPLETED)
                 if done:
                     first, *rest = [one.result() for one in done if one.result()] or [None]
@@ -98,11 +111,12 @@ class Client:
             for one in tries:
                 one.cancel()
 
-    async def connect_once(self) -> Any:
+    async def connect_once(self, address: str) -> Any:
         connection = None
         try:
             connection = psycopg2.connect(
-                host=self.address, user="judge", dbname="postgres", sslmode="disable", gssencmode="disable", async_=1)
+                host=address, user="judge", dbname="postgres", sslmode="disable", gssencmode="disable", async_=1,
+                target_session_attrs=self.session)
             if await accepted(connection):
                 await answered(connection)
                 return connection
@@ -144,7 +158,7 @@ class Client:
         while True:
             connection = connection or await self.connect()
             if not connection:
-                await asyncio.sleep(random.uniform(0.5, 1.5) * PAUSE)
+                await asyncio.sleep(random.uniform(0.5, 1.5) * self.pause)
                 continue
             writing = asyncio.create_task(self.write(connection, next(self.numbers)))
             done, _ = await asyncio.wait({writing}, timeout=patience)
@@ -157,7 +171,7 @@ class Client:
                 patience = PATIENCE
             else:
                 connection = None
-            await asyncio.sleep(random.uniform(0.5, 1.5) * PAUSE)
+            await asyncio.sleep(random.uniform(0.5, 1.5) * self.pause)
 
     async def read_for_ever(self) -> None:
         connection = None
@@ -170,12 +184,13 @@ class Client:
                     cursor = connection.cursor()
                     cursor.execute(READ, (above, self.first + 10**9))
                     await asyncio.wait_for(answered(connection), 2 * CONNECT_PATIENCE)
-                    node, numbers = cursor.fetchone()
-                    print(json.dumps({"read": numbers, "above": above, "node": node, "began": began, "ended": time.time()}), flush=True)
+                    node, numbers, timeline = cursor.fetchone()
+                    told = {"read": numbers, "above": above, "node": node, "timeline": timeline, "began": began, "ended": time.time()}
+                    print(json.dumps(told), flush=True)
                 except (psycopg2.Error, OSError):
                     connection.close()
                     connection = None
-            await asyncio.sleep(2 * PAUSE)
+            await asyncio.sleep(2 * self.pause)
 
 
 async def tell_of_delays() -> None:
@@ -189,8 +204,9 @@ async def tell_of_delays() -> None:
 
 
 async def main() -> None:
-    client = Client(sys.argv[1], int(sys.argv[2]))
-    await asyncio.gather(tell_of_delays(), client.read_for_ever(), *(client.write_for_ever() for _ in range(WRITERS)))
+    client = Client(sys.argv[1], int(sys.argv[2]), *sys.argv[3:])
+    writers = 1 if sys.argv[3:] else WRITERS
+    await asyncio.gather(tell_of_delays(), client.read_for_ever(), *(client.write_for_ever() for _ in range(writers)))
 
 
 if __name__ == "__main__":

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, field
-from itertools import pairwise
+from itertools import accumulate, pairwise
 
 from lab import Violation
 
@@ -36,6 +37,8 @@ class Read:
     node: str
     began: float
     ended: float
+    # 0 on a replica.
+    timeline: int = 0
 
 
 @dataclass
@@ -101,6 +104,13 @@ def stale_reads(writes: Iterable[Write], reads: Iterable[Read]) -> int:
         count += any(write.number > read.above and write.ended < read.began and write.number not in read.numbers
                      for write in _above(mine, read.above))
     return count
+
+
+def reads_of_deposed(writes: Iterable[Write], reads: Iterable[Read]) -> list[Read]:
+    """Reads that a primary answered after a later timeline had acknowledged a write, to any client host."""
+    acknowledged = sorted((write.ended, write.timeline) for write in writes if write.result == "acknowledged")
+    newest = [0, *accumulate((timeline for _, timeline in acknowledged), max)]
+    return [read for read in reads if 0 < read.timeline < newest[bisect_left(acknowledged, (read.began, 0))]]
 
 
 def _above(writes: Sequence[Write], number: int) -> Sequence[Write]:

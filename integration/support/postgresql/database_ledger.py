@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from lab import wait_until
-from support.postgresql.database_judge import RANGE, Read, Write, judge
+from lab import Violation, wait_until
+from support.postgresql.database_judge import RANGE, Read, Write, judge, reads_of_deposed
 from support.postgresql.database_trial import ClientHost
 
 # Writes that are judged again with the next reads, which go back 200 numbers.
@@ -38,6 +38,19 @@ class Ledger:
         finally:
             client.stop()
             self._take(client)
+
+    @contextmanager
+    def member_clients(self, hosts: Sequence[Any]) -> Iterator[None]:
+        """A client on each of these members writes and reads meanwhile, at the member's own address or else at the VIP."""
+        clients = [ClientHost(host, (self._hosts + place) * RANGE, is_member=True) for place, host in enumerate(hosts, 1)]
+        self._hosts += len(clients)
+        try:
+            wait_until(lambda: all(client.served_within(2) for client in clients), 30, "a write from each member", every=0.1)
+            yield
+        finally:
+            for client in clients:
+                client.stop()
+                self._take(client)
 
     def wait_for_write(self, timeout: float = 60, not_by: str = "") -> None:
         """Until a write that begins from now on is acknowledged, by another node than `not_by`."""
@@ -72,6 +85,8 @@ class Ledger:
         verdict = judge(self._writes, self._reads, rows)
         verdict.lost = sorted({*verdict.lost, *(self.promised - there)})
         verdict.assert_sound()
+        if late := reads_of_deposed(self._writes, self._reads):
+            raise Violation(f"{late[0].node} has answered {len(late)} reads as a primary after its successor had acknowledged a write")
         self.promised.update(write.number for write in self._writes if write.result == "acknowledged")
         self.promised.update(*(read.numbers for read in self._reads))
         self._writes, self._reads = self._writes[-OVERLAP:], []

@@ -56,8 +56,9 @@ class Soak:
         with self._reporting(f"step {len(self._done)} ({self._done[-1]}, led by {before.name})"):
             step = STEPS[name]
             keeps_slot = step.keeps_slot and (not step.may_move or self.upkeep.slot_can_move(before))
-            choices = step.run(self._operator, before, random)
-            has_cut = cuts and self._cut_at_first_ok(random)
+            with self.ledger.member_clients([] if step.has_own_primary else [one.host for one in self.system.machines]):
+                choices = step.run(self._operator, before, random)
+                has_cut = cuts and self._cut_at_first_ok(random)
             self._leader = self._judge(keeps_slot and not has_cut)
             if cuts and not has_cut:
                 self._cut_at_first_ok(random)

@@ -6,6 +6,7 @@ Each step begins on a healthy cluster, where two nodes have every acknowledged w
 from __future__ import annotations
 
 import contextlib
+import json
 import subprocess
 import time
 from collections.abc import Callable
@@ -271,7 +272,10 @@ class Operator:
         if not any(status.startswith("CRITICAL") and "--accept-loss" in status for status in map(system.status, system.machines)):
             return ""
         count = "select count(*) from judged"
-        best = max(system.others(restored), key=lambda machine: int(system.sql(machine, count, check=False) or 0))
+        (service,) = json.loads(restored.run("afloat", "services", "--json").stdout)
+        # Afloat refuses a replica if another one has the same rows and more WAL.
+        positions = {member["name"]: member["position"] or 0 for member in service["members"]}
+        best = max(system.others(restored), key=lambda one: (int(system.sql(one, count, check=False) or 0), positions[one.name]))
         best.run("afloat", "resume", "db", "--from", best.name, "--accept-loss", timeout=120)
         return f", the operator chose {best.name}"
 
@@ -307,12 +311,14 @@ class Step:
     """`weight` is its share in a run. `keeps_slot`: it gives no reason for a failover, so the logical slot must survive.
 
     `may_move`: the leader may hand over in order, which keeps the slot only if the successor has its WAL.
+    `has_own_primary`: the operator starts a primary by hand, so Afloat promises nothing to the clients on that member.
     """
 
     run: Callable[[Operator, Machine, Random], str]
     weight: int
     keeps_slot: bool = False
     may_move: bool = False
+    has_own_primary: bool = False
     is_possible: Callable[[Operator], bool] = lambda _: True
 
 
@@ -338,10 +344,10 @@ STEPS = {
     "rotate": Step(Operator.rotate_key, 3, keeps_slot=True),
     "add-again": Step(Operator.add_again, 4),
     "joint-restart": Step(Operator.restart_both, 4),
-    "by-hand": Step(Operator.start_by_hand, 4),
+    "by-hand": Step(Operator.start_by_hand, 4, has_own_primary=True),
     "restored-copy": Step(Operator.restore_copy, 5),
     "snapshot": Step(Operator.take_snapshot, 7),
     "restore": Step(Operator.restore_snapshot, 5, is_possible=lambda operator: bool(operator.snapshots)),
     "blackout-restore": Step(Operator.restore_snapshot_after_blackout, 5, is_possible=lambda operator: bool(operator.snapshots)),
-    "point-in-time": Step(Operator.restore_to_time, 2),
+    "point-in-time": Step(Operator.restore_to_time, 2, has_own_primary=True),
 }

@@ -17,13 +17,13 @@ PROGRAM = Path(__file__).with_name("database_client.py")
 
 
 class ClientHost:
-    """Writers and a reader on one host of the lab."""
+    """Writers and a reader on one host of the lab. On a member, they prefer that member's own database."""
 
-    def __init__(self, host: Any, first: int) -> None:
+    def __init__(self, host: Any, first: int, is_member: bool = False) -> None:
         self.host = host
         self._told = Path(host.directory) / f"judged-{first}.jsonl"
         with open(self._told, "wb") as told:
-            self._process = host.start("/usr/bin/python3", str(PROGRAM), VIP, str(first), stdout=told)
+            self._process = host.start("/usr/bin/python3", str(PROGRAM), VIP, str(first), *[host.address] * is_member, stdout=told)
         self._read_until = 0
         self.writes: list[Write] = []
         self.reads: list[Read] = []
