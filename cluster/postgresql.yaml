@@ -24,7 +24,7 @@ services:
     postgresql:
       cluster: 15/main               # as pg_lsclusters lists it
       synchronous: 1                 # replicas that have each write before it is acknowledged
-      strict: no                     # with yes, commits wait while no synchronous replica is available
+      # strict: no                   # lets the leader commit alone while all replicas are broken
       settings: {max_connections: 300}
       hba: ["host all postgres all reject"]                    # for the top of pg_hba.conf
       hba_last: ["host all all 192.0.2.0/24 scram-sha-256"]    # for its end

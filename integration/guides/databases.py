@@ -89,11 +89,13 @@ class Databases(Upgradable):
             rules.write(f"{JUDGE_MAY_CONNECT}\n")
         self.start_empty_databases()
         guide = Guide(Page(DOCS / "guides/postgresql.md"), {member.name: member for member in self.members})
-        guide.instead = WORDS if self.witness else {**WORDS, "--witness": ""}
+        guide.instead = WORDS
         guide.run("afloat init --postgresql")
         tolerate_stalls(first)
-        for key in ("n1# afloat invite --member", "n2# afloat join", "--witness", "n3# afloat join"):
-            guide.run(key)
+        guide.run("n1# afloat invite --member")
+        guide.run("n2# afloat join")
+        guide.run("--witness" if self.witness else "n1# afloat invite --member", first)
+        guide.run("n3# afloat join")
 
     def calm(self) -> Machine | None:
         holder = self.holder()

@@ -45,7 +45,7 @@ def test_two_databases_and_a_witness(world, guide, tmp_path):
     tolerate_stalls(n1)
     guide.run("n1# afloat invite --member")
     guide.run("n2# afloat join")
-    guide.run("--witness")
+    guide.run("--witness", n1)
     guide.run("n3# afloat join")
     guide.run("afloat services db")
     settle(n1, n2, n3)
