@@ -1,8 +1,11 @@
 """Copies of PostgreSQL that cannot simply follow heal by themselves, and one that may lack writes leads only on an operator's word."""
 
+import time
+
 import pytest
 
-from lab import invariant, wait_until
+from lab import Machine, invariant, wait_until
+from lab.database import at_once
 from support.postgresql.database_afloat import Afloat
 
 DATA = "/var/lib/postgresql/15/main"
@@ -74,6 +77,19 @@ def test_broken_copies_are_made_anew(stage):
         assert file.stat().st_mtime_ns != written, name
 
 
+def lead_only_by_command(system, machine, reason):
+    command = f"afloat resume db --from {machine.name} --accept-loss"
+    wait_until(lambda: all(words in " ".join(system.explain(machine).split()) for words in (reason, command)), 60, reason, every=0.2)
+    wait_until(lambda: numbers(system, machine) == "1", 60, "a running database", every=0.2)
+    # A promotion takes less than a second.
+    time.sleep(3)
+    with invariant():
+        assert system.holders() == []
+    assert machine.run(*command.split()).stdout.startswith(f"warning: writes that {machine.name} lacks are lost")
+    wait_until(lambda: system.holder() is machine, 60, "the chosen leader")
+    assert numbers(system, machine) == "1"
+
+
 def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     system = Afloat(stage.lan(nodes=3, clients=1), profile="vm", witness="n3")
     system.boot()
@@ -141,3 +157,12 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     leader.boot()
     wait_until(lambda: system.ready(copy), 90, "the former leader as a copy", every=0.2)
     assert numbers(system, leader) == "1"
+
+    # The last leader's disk could be a restored one, and its only replica has died in the same power cut.
+    at_once(Machine.cut_power, [copy, leader])
+    copy.boot()
+    lead_only_by_command(system, copy, "must confirm that its data is complete")
+
+    system["n3"].cut_power()
+    copy.run("sh", "-ec", f"systemctl stop afloat; afloat recover {leader.name} n3 --yes-they-never-start-again; systemctl start afloat")
+    lead_only_by_command(system, copy, "after afloat recover, no member can prove")

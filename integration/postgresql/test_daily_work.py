@@ -61,9 +61,35 @@ def test_settings_restarts_and_strict_mode(stage):
     system.write(1)
 
 
+def continue_alone_only_by_command(system, leader):
+    """Both replicas lose their streams, one after the other, while all three members vote."""
+    behind, ahead = system.others(leader)
+    for replica in (behind, ahead):
+        system.write(1)
+        replica.host.run("nft", "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; "
+                                "add rule inet wall in tcp sport 5432 drop")
+    command = f"afloat resume db --from {leader.name} --accept-loss"
+    system.wait_for_status(ahead, f"^CRITICAL.*commits are blocked.*{command}")
+    # The write waits for longer than a leader that is not strict waits for a replica.
+    write = system.ask("insert into judged (number) values (1)")
+    with invariant():
+        assert write.returncode != 0
+    assert f"warning: until a replica streams, new writes are lost if {leader.name} is lost" in system.shell(ahead, command)
+    system.write(1)
+
+    leader.cut_power()
+    choice = ("afloat", "resume", "db", "--from", behind.name, "--accept-loss")
+    system.wait_for_status(behind, "^CRITICAL.*may lack writes")
+    assert f"{ahead.name} has all data of {behind.name} and more" in behind.run(*choice, check=False).stderr
+    at_once(lambda one: one.host.run("nft", "delete table inet wall"), [behind, ahead])
+    leader.boot()
+    system.wait_for_rows(4)
+
+
 def test_strict_mode_acknowledges_nothing_without_its_replica(stage):
     system = Operated(stage)
-    _, spare = make_strict(system, system.ready_for_work())
+    continue_alone_only_by_command(system, system.ready_for_work())
+    _, spare = make_strict(system, system.wait_until_ok())
     (synchronous,) = system.others(system.wait_until_ok(), spare)
     synchronous.cut_power()
     system.wait_for_status(spare, "^CRITICAL.*commits are blocked")
