@@ -39,6 +39,16 @@ package enum Users {
       }
   }
 
+  /// Nil for a user without an account.
+  static func primaryGroup(ofUser identifier: UInt32) -> UInt32? {
+    withUnsafeTemporaryAllocation(of: CChar.self, capacity: 16_384) { room -> UInt32? in
+      var entry: passwd = passwd()
+      var found: UnsafeMutablePointer<passwd>?
+      return getpwuid_r(identifier, &entry, room.baseAddress!, room.count, &found) == 0 && found != nil
+        ? entry.pw_gid : nil
+    }
+  }
+
   static func identifier(ofGroup name: String) -> UInt32? {
     UInt32(name)
       ?? withUnsafeTemporaryAllocation(of: CChar.self, capacity: 65_536) { room -> UInt32? in

@@ -55,6 +55,7 @@ struct CheckCommand: ParsableCommand {
       let configuration = loaded.configuration
       try configuration.refuseUnusable(file: file, program: Files.faultOfProgram, group: Files.faultOfGroup)
       try configuration.refuseVoidAccessRules(file: file)
+      try configuration.refuseExposedPrograms(file: file, ProgramOwnership.exposure)
       let ofCertificates = try configuration.checkCertificates(file: file, mayLackFiles: true)
       let update = configuration.needsUpdateSecret ? configuration.dns?.update : nil
       let ofUpdates = update.flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []
@@ -67,6 +68,7 @@ struct CheckCommand: ParsableCommand {
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + configuration.handoverWarnings(NetlinkConnection.ownNetworks())
         + loaded.absentKeys.map { "the key file \($0) is missing on this machine" }
+      remarks += ProgramLook.notes(for: configuration)
       remarks += FenceLook.warnings(for: configuration) + SenderLook.warnings(for: configuration)
       let text = json ? nil : ConfigurationSummary.text(loaded.configuration, file: file, warnings: remarks)
       Terminal.write(text ?? Self.encode(Report(file: file, ok: true, warnings: remarks)))

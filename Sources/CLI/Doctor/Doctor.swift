@@ -165,6 +165,7 @@ package struct Doctor: Sendable {
           ? Finding(.configuration, .failure, $0)
           : Finding(.configuration, loaded.configuration.advice.contains($0) ? .note : .warning, $0)
       }
+      findings += ProgramLook.findings(for: loaded.configuration)
       findings += SenderLook.warnings(for: loaded.configuration).map { Finding(.listeners, .warning, $0) }
       findings += FenceLook.warnings(for: loaded.configuration).map { Finding(.firewall, .warning, $0) }
       return loaded

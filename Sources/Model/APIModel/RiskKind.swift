@@ -24,7 +24,7 @@ package enum RiskVerdict: Equatable, Sendable {
 package enum RiskKind: CaseIterable, Sendable {
   case poolEmptied, overrideLost, addressInUse, cloudUnreadable, addressMissing, serviceBroken, serviceUnready,
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
-    accessRuleVoid, serviceRenamed,
+    accessRuleVoid, serviceRenamed, programExposed,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered, runUnderWay, runLost
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
     tunnelBroken, sharedTunnelBroken, connectionsReset, someConnectionsReset, leaderLacks, successorInDoubt,
@@ -115,6 +115,10 @@ package enum RiskKind: CaseIterable, Sendable {
     case .accessRuleVoid:
       Row(
         "The file has a void access rule that the running configuration lacks.",
+        needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
+    case .programExposed:
+      Row(
+        "The file adds a program for root that another user can change.",
         needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .filesUnusable:
       Row(

@@ -126,6 +126,8 @@ package struct Configuration: Equatable, Sendable {
   package var api = API()
   package var haproxy: HAProxy = HAProxy()
   package var apiGroupPosition: Position?
+  /// The first mention of each program.
+  var pathPositions: [String: Position] = [:]
   /// The VIPs, and the services by their slots' names, whose lease the file leaves to the default.
   var defaultLeases: Set<String> = []
   /// This machine's `Bond.longestSilence`. The default detection time and the default leases outlast it.

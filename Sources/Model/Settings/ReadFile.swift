@@ -98,6 +98,7 @@ extension Reader {
   }
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
+    configuration.pathPositions = pathPositions
     if problems.isEmpty { Lint.addWarnings(to: &configuration, references) }
     let advice: [String] = configuration.cacheAdvice + configuration.backupAdvice
     configuration.advice += advice

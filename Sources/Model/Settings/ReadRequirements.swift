@@ -203,6 +203,7 @@ extension Reader {
         "it must start with /, for instance \(example)")
       return nil
     }
+    if pathPositions[path] == nil { pathPositions[path] = field.position }
     return path
   }
 

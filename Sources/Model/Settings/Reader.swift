@@ -55,6 +55,7 @@ final class Reader {
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
   var errorPagePositions: [String: Position] = [:]
+  var pathPositions: [String: Position] = [:]
   var passwordPositions: [String: Position] = [:]
   var checkPasswordPositions: [String: Position] = [:]
   var addressListPositions: [String: Position] = [:]

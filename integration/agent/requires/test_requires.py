@@ -234,14 +234,14 @@ def test_an_interface_and_a_process(stage):
     assert len(cluster.holders()) == 1
 
 
-@pytest.mark.parametrize("fault", ["missing", "plain", "open"])
+@pytest.mark.parametrize("fault", ["missing", "plain"])
 def test_a_script_that_cannot_be_run_is_warned_of_before(stage, fault):
     cluster = require(stage, "{script: @/check}", nodes=1)
     agent = cluster.agents[0]
     if fault != "missing":
         path = write_script(agent, "check", "exit 0")
-        os.chmod(path, 0o644 if fault == "plain" else 0o777)
+        os.chmod(path, 0o644)
     done = agent.afloat("check", agent.configuration)
     assert done.returncode == 0
-    words = {"missing": "no such file", "plain": "it is not executable", "open": "it is writable by group or others"}
+    words = {"missing": "no such file", "plain": "it is not executable"}
     assert f"VIP web requires the script {agent.directory}/check: {words[fault]}" in done.stdout, done.stdout

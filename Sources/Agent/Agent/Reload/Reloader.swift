@@ -64,6 +64,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     for message in ConfigurationPrivacy(file: options.configurationFile).enforce() { logger.notice("\(message)") }
     do {
       try EarlierDefaults(stateDirectory: directories.state).note(file.bytes, hasThem: !plan.earlierDefaults.isEmpty)
+      try ExemptPrograms(stateDirectory: directories.state).note(plan.programEnvironment.exempt)
       try history.keep(
         file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds, evenIfSame: evenIfSame)
       return nil
@@ -205,6 +206,9 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
 
   private func risks(of reload: Reload, _ judge: RiskJudge) async -> [Risk] {
     var own: [Risk] = reload.configuration.voidAccessRules(since: reload.before).map { Risk(.accessRuleVoid, $0) }
+    own += reload.configuration.refusedPrograms(
+      since: reload.before, exempt: reload.plan.programEnvironment.exempt, ProgramOwnership.exposure
+    ).map { Risk(.programExposed, $0) }
     own += await parts.risks(of: .load(reload))
     guard judge.command == .reload, !reload.needsRestart else { return own }
     var change: ConfigurationChange = ConfigurationChange(from: reload.before, to: reload.configuration)

@@ -89,6 +89,10 @@ final class HookLoop {
   private func startNext(_ vip: String) {
     while Clock.monotonic >= nextStart(of: vip), let (event, dropped) = queues[vip]?.next() {
       if dropped > 0 { runner.failed(event, "\(dropped) earlier events were skipped: the hook is too slow") }
+      if let refusal: String = runner.environment.refusal(ofHook: event.path) {
+        runner.failed(event, "it cannot be started: \(refusal)")
+        continue
+      }
       do throws(SystemError) { try start(event) } catch { runner.failed(event, "it cannot be started: \(error.cause)") }
     }
     if queues[vip]?.isEmpty == true { queues[vip] = nil }
@@ -102,7 +106,7 @@ final class HookLoop {
     if earlier.count >= Self.maximumRunCount, earlier[0].value.program.end() {
       runner.failed(earlier[0].value.event, "it was given up, because \(earlier.count) runs have not ended")
     }
-    let (now, environment): (Instant, [String]) = (Clock.monotonic, runner.environment + event.environment)
+    let (now, environment): (Instant, [String]) = (Clock.monotonic, runner.environment.variables + event.environment)
     let timeout: TimeSpan? = event.options.timeout
     let words: [String] =
       event.options.sandbox

@@ -96,7 +96,7 @@ package final class HookRunner: Sendable {
   }
 
   let wakeUp: WakeUp
-  let environment: [String]
+  let environment: ProgramEnvironment
   let logger: Logger
   /// Called when a hook begins with `gained`, and when one has ended with `lost`.
   let note: @Sendable (_ vip: String, _ isGained: Bool) -> Void
@@ -107,9 +107,8 @@ package final class HookRunner: Sendable {
   private let ended = DispatchSemaphore(value: 0)
 
   /// Starts the thread.
-  /// - Parameter environment: what every hook gets, `NAME=VALUE` each.
   package init(
-    environment: [String], events: EventLog, logger: Logger,
+    environment: ProgramEnvironment, events: EventLog, logger: Logger,
     note: @escaping @Sendable (String, Bool) -> Void = { _, _ in },
     judge: @escaping @Sendable (String, String?) -> Void = { _, _ in }
   ) throws {

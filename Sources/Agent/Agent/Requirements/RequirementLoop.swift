@@ -286,10 +286,17 @@ final class RequirementLoop {
     scripts[check]?.startedAt = now
     scripts[check]?.nextAt = now + check.every
     scripts[check]?.lastLine = ""
+    let words: [String]
+    do throws(ProgramRefusal) {
+      words = try watch.environment.command(ofRequirement: [check.path] + check.arguments)
+    } catch {
+      return scriptFailed(check, "it cannot be started: \(error)")
+    }
     do throws(SystemError) {
       let token = Token.first + number * 3
       scripts[check]?.run = try ProgramRun(
-        check.path, arguments: check.arguments, environment: watch.environment, deadline: now + check.timeout,
+        words[0], arguments: Array(words.dropFirst()), environment: watch.environment.variables,
+        deadline: now + check.timeout,
         poller: poller,
         tokens: (token, token + 1))
     } catch {

@@ -5,7 +5,7 @@ package import AgentKit
 package import Control
 internal import Dispatch
 internal import Kernel
-internal import Primitives
+package import Primitives
 internal import Synchronization
 
 package final class RequirementWatch: RequirementWatching {
@@ -20,7 +20,7 @@ package final class RequirementWatch: RequirementWatching {
   }
 
   let wakeUp: WakeUp
-  let environment: [String]
+  let environment: ProgramEnvironment
   let answer: Answer
   private let mail = Mutex(Mail())
   private let ended = DispatchSemaphore(value: 0)
@@ -28,8 +28,7 @@ package final class RequirementWatch: RequirementWatching {
   private let fileQueue = DispatchQueue(label: "required files", attributes: .concurrent)
 
   /// Starts the thread. `answer` is called on it, when there is news.
-  /// - Parameter environment: all that scripts get, `NAME=VALUE` each.
-  package init(environment: [String], answer: @escaping Answer) throws {
+  package init(environment: ProgramEnvironment, answer: @escaping Answer) throws {
     wakeUp = try WakeUp()
     self.environment = environment
     self.answer = answer

@@ -14,7 +14,7 @@ struct VIPHooks {
   private(set) var held: [String: VIPConfiguration] = [:]
   /// Made when the first hook is to be run.
   private var runner: HookRunner?
-  private let environment: [String]
+  private let environment: ProgramEnvironment
   private let events: EventLog
   private let logger: Logger
   private let store: HookStore
@@ -26,7 +26,7 @@ struct VIPHooks {
   private var strictFailures: [String: String?] = [:]
   private var isStopping: Bool = false
 
-  init(environment: [String], events: EventLog, logger: Logger, store: HookStore, board: StateBoard) {
+  init(environment: ProgramEnvironment, events: EventLog, logger: Logger, store: HookStore, board: StateBoard) {
     (self.store, self.board) = (store, board)
     self.environment = environment
     self.events = events

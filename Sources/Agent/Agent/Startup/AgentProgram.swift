@@ -92,6 +92,7 @@ package enum AgentProgram {
     let configuration = file.loaded.configuration
     try configuration.refuseUnusable(
       file: options.configurationFile, program: Files.faultOfProgram, group: Files.faultOfGroup)
+    try configuration.refuseExposedPrograms(file: options.configurationFile, ProgramOwnership.exposure)
     let review = try file.review(for: .check, options, features)
     sink.write("\(options.configurationFile) is valid for node \(file.node)")
     let warnings =

@@ -76,6 +76,7 @@ struct StartingFile {
     )
     let emptied = EmptiedPools(from: filledBefore, to: filledAfter, switches: [], orders: [], isStart: true)
     found += after.voidAccessRules(since: before)
+    found += after.refusedPrograms(since: before, exempt: [], ProgramOwnership.exposure)
     return found + review.errors + emptied.risks.map { "\($0.cause) (\($0.remedy))" }
   }
 

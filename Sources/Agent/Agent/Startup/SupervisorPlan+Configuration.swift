@@ -43,15 +43,28 @@ extension SupervisorPlan {
       "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AFLOAT_NODE=\(node)",
       "AFLOAT_SOCKET=\(directories.socketPath)",
     ]
+    plan.programEnvironment.exempt = ExemptPrograms(stateDirectory: directories.state).commands(for: configuration)
     self = plan
   }
 
   /// The configuration with what should be known of the
   func noted(in configuration: Configuration) -> Configuration {
     var configuration = configuration
+    let exposed: [ExposedProgram] = configuration.exposedPrograms(ProgramOwnership.exposure).filter {
+      $0.user == nil || programEnvironment.exempt.contains($0.command)
+    }
+    func fault(_ path: String) -> String? {
+      exposed.contains { $0.command[0] == path } ? nil : Files.faultOfProgram(path)
+    }
     configuration.warnings += configuration.machineWarnings(
-      program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
-    configuration.warningSubjects = configuration.subjectsOfProgramWarnings(Files.faultOfProgram)
+      program: fault, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
+    configuration.warningSubjects = configuration.subjectsOfProgramWarnings(fault)
+    for program in exposed {
+      let isExempt: Bool = programEnvironment.exempt.contains(program.command)
+      let message: String = isExempt ? program.messageOfExemption : program.message
+      configuration.warnings.append(message)
+      configuration.warningSubjects[message] = program.subject
+    }
     configuration.warnings += earlierDefaults
     if user == Privileges.standInUser, elector != nil || balancer != nil {
       configuration.warnings.append("system user `afloat` does not exist, so the elector and balancer run as `\(user)`")

@@ -14,7 +14,7 @@ package struct SupervisorPlan: Sendable {
   /// The children run as this user.
   package var user: String
   /// All that checks and hooks get, `NAME=VALUE` each.
-  package var programEnvironment: [String] = []
+  package var programEnvironment: ProgramEnvironment = []
   /// What the balancer is given on a stop for what is in flight.
   package var drainOnStop: TimeSpan
   /// What the elector is given afterwards to give up the VIPs that nobody has taken.

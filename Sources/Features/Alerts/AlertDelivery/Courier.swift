@@ -3,7 +3,7 @@
 package import Alerts
 internal import Control
 internal import Kernel
-internal import Primitives
+package import Primitives
 internal import WebAPI
 
 package struct Courier: Sendable {
@@ -40,12 +40,12 @@ package struct Courier: Sendable {
   private static let minorityPause = TimeSpan.seconds(2)
 
   private let user: String
-  private let environment: [String]
+  private let environment: ProgramEnvironment
   /// A transfer asks this until it begins to send.
   package var isWithdrawn: @Sendable () -> Bool = { false }
 
   /// `user` talks to the network. `environment` is the one of all hooks.
-  package init(user: String, environment: [String]) {
+  package init(user: String, environment: ProgramEnvironment) {
     self.user = user
     self.environment = environment
   }
@@ -163,12 +163,14 @@ package struct Courier: Sendable {
   private func run(_ path: String, _ arguments: [String], _ variables: [String], input: String, _ timeout: TimeSpan)
     throws
   {
-    if let fault = Files.faultOfProgram(path) { throw Fault(description: "\(path): \(fault)") }
+    if let fault = Files.faultOfProgram(path) ?? environment.refusal(ofHook: path) {
+      throw Fault(description: "\(path): \(fault)")
+    }
     if Self.hasWindowsInterpreterLine(path) {
       throw Fault(description: "\(path) has CRLF line ends, so its interpreter is not found (run dos2unix \(path))")
     }
     let child = try Program(
-      path, arguments: arguments, environment: environment + variables, wholeInput: Array(input.utf8))
+      path, arguments: arguments, environment: environment.variables + variables, wholeInput: Array(input.utf8))
     let (ending, words) = try wait(for: ChildRun(child), timeout)
     guard ending == .exited(0) else {
       throw Fault(description: "\(path) ended with \(ending.words)\(words.map { ": \(Sandbox.explained($0))" } ?? "")")

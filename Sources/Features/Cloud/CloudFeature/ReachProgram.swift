@@ -15,11 +15,11 @@ final class ReachProgram: CloudAPI {
   private static let denied = ProcessEnding.exited(77)
 
   private let path: String
-  private let environment: [String]
+  private let environment: ProgramEnvironment
   private let members: [MemberConfiguration]
   private let runs = Atomic(0)
 
-  init(_ path: String, environment: [String], members: [MemberConfiguration]) {
+  init(_ path: String, environment: ProgramEnvironment, members: [MemberConfiguration]) {
     (self.path, self.environment, self.members) = (path, environment, members)
   }
 
@@ -58,7 +58,7 @@ final class ReachProgram: CloudAPI {
     -> Result<[UInt8], CloudError>
   {
     runs.add(1, ordering: .relaxed)
-    if let fault = Files.faultOfProgram(path) {
+    if let fault = Files.faultOfProgram(path) ?? environment.refusal(ofHook: path) {
       return .failure(CloudError(.misconfigured, "\(path) cannot run: \(fault)"))
     }
     let addresses = vip.addresses.map(\.address.description).joined(separator: " ")
@@ -69,7 +69,7 @@ final class ReachProgram: CloudAPI {
     var printed: [ChildRun.Stream: [UInt8]] = [:]
     do throws(SystemError) {
       let child = ChildRun(
-        try Program(path, arguments: [verb], environment: environment + variables, errorsApart: true))
+        try Program(path, arguments: [verb], environment: environment.variables + variables, errorsApart: true))
       let outcome = try child.wait(
         until: Clock.monotonic + timeout, checkInterval: .milliseconds(50),
         output: { bytes, stream in printed[stream] = ((printed[stream] ?? []) + bytes).suffix(Self.keptByteCount) },

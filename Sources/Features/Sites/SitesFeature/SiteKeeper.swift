@@ -31,7 +31,7 @@ final class SiteKeeper: AgentPart {
   let mover = NameMover()
   let challenges: ChallengeLink
   let stateDirectory: String
-  let programEnvironment: [String]
+  let programEnvironment: ProgramEnvironment
   private let listing = Mutex<(any CertificateListing)?>(nil)
   private let setup = Mutex<Setup?>(nil)
   /// The setup of the start, until the agent runs.

@@ -37,6 +37,19 @@ private let term = Term("17.n2")!
     try String(contentsOfFile: folder + "/out", encoding: .utf8).split(separator: "\n").map(String.init)
   }
 
+  @Test func `are refused if others can change them, except to stop a running service`() throws {
+    let hooks = try hooks("echo $1 >> \(folder)/out")
+    #expect(hooks.run(.promote(term), HookContext()).outcome == .done)
+    try FileManager.default.setAttributes([.posixPermissions: 0o777], ofItemAtPath: folder)
+    let check = hooks.run(.check, HookContext())
+    #expect(check.report?.isFit == false && check.reason.hasSuffix("(chmod go-w \(folder))"))
+    #expect(
+      [Hook.demote, .demote, .promote(term)].map { hooks.run($0, HookContext()).outcome } == [
+        .done, .refused, .refused,
+      ])
+    #expect(try written() == ["promote", "demote"])
+  }
+
   @Test func `get their arguments and their surroundings`() throws {
     let hooks = try hooks(
       "echo \"$* $AFLOAT_SERVICE $AFLOAT_MEMBERS $AFLOAT_TERM $AFLOAT_PLANNED $AFLOAT_ROLE\" >> \(folder)/out",

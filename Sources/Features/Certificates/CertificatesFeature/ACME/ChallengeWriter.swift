@@ -15,7 +15,7 @@ struct ChallengeWriter: Sendable {
   }
 
   let user: String
-  let environment: [String]
+  let environment: ProgramEnvironment
   let hosted: HostedChallenges
 
   /// Returns the cause of a failure.
@@ -31,12 +31,14 @@ struct ChallengeWriter: Sendable {
   }
 
   private func run(_ path: String, _ action: String, _ record: ChallengeRecord) throws -> String? {
-    if let fault = Files.faultOfProgram(path) { return "cannot run \(path): \(fault)" }
+    if let fault = Files.faultOfProgram(path) ?? environment.refusal(ofHook: path) {
+      return "cannot run \(path): \(fault)"
+    }
     let proxies = Self.proxyVariables.compactMap { name in Terminal.environment(name).map { "\(name)=\($0)" } }
     let child = ChildRun(
       try Program(
         path, arguments: [action, record.name + ".", record.value],
-        environment: environment + proxies + ["AFLOAT_DNS_ZONE=\(record.zone)"]))
+        environment: environment.variables + proxies + ["AFLOAT_DNS_ZONE=\(record.zone)"]))
     var output: [UInt8] = []
     let outcome = try child.wait(
       until: Clock.monotonic + .seconds(Self.longestSeconds),

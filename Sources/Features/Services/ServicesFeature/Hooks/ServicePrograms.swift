@@ -6,19 +6,20 @@ internal import FoundationEssentials
 internal import Kernel
 package import Primitives
 package import Services
+internal import Synchronization
 
 package final class ProgramHooks: ServiceHooks {
   /// Context for the programs, besides their service.
   package struct Surroundings: Sendable {
     /// As for every program of operators: PATH, AFLOAT_NODE and AFLOAT_SOCKET.
-    package var environment: [String]
+    package var environment: ProgramEnvironment
     /// With their addresses.
     package var members: [NodeName: String]
     /// The agent's.
     package var runFolder: String
 
     package init(
-      environment: [String], members: [NodeName: String], runFolder: String
+      environment: ProgramEnvironment, members: [NodeName: String], runFolder: String
     ) {
       self.environment = environment
       self.members = members
@@ -36,6 +37,8 @@ package final class ProgramHooks: ServiceHooks {
   private let program: any HookProgram
   private let mark: ServiceMark
   private let runner: ServiceProgramRunner
+  /// By the last check. A service can also run without a promotion.
+  private let wasLeader: Atomic<Bool>
 
   package init(
     _ service: ServiceConfiguration, _ program: any HookProgram, _ surroundings: Surroundings,
@@ -46,6 +49,7 @@ package final class ProgramHooks: ServiceHooks {
     self.surroundings = surroundings
     mark = ServiceMark(service: service.name, runFolder: surroundings.runFolder)
     self.runner = try runner ?? ServiceProgramRunner()
+    wasLeader = Atomic(false)
   }
 
   package func interrupt() { runner.interrupt() }
@@ -54,6 +58,10 @@ package final class ProgramHooks: ServiceHooks {
     runner.begin()
     let words = hook.words.split(separator: " ").map(String.init)
     guard let path = program.path(of: words[0]) else { return HookResult(.done) }
+    if let refusal: String = refusal(of: hook, path) {
+      let report = CopyReport(role: unsaidRole(isWell: false), isFit: false, reason: refusal)
+      return HookResult(Files.exists(path) ? .refused : .retry, report: hook == .check ? report : nil, reason: refusal)
+    }
     if case .promote(let term) = hook {
       do { try mark.set(term) } catch { return HookResult(.retry, reason: "\(error)") }
     }
@@ -64,7 +72,10 @@ package final class ProgramHooks: ServiceHooks {
       : runner.run(path, words, environment: environment, within: limit(of: hook), keepsOutput: hook == .check)
     if hook == .check { return checked(end, path) }
     let outcome = end.outcome(of: hook)
-    if hook == .demote, outcome == .done { mark.clear() }
+    if hook == .demote, outcome == .done {
+      mark.clear()
+      wasLeader.store(false, ordering: .relaxed)
+    }
     // Afloat's own program looks at the copy after its work. Programs of operators print there whatever they like.
     let report = outcome == .done ? try? JSONDecoder().decode(CopyReport.self, from: Data(end.output)) : nil
     return HookResult(outcome, report: report, reason: end.isGood ? "" : end.reason(path, words[0], limit(of: hook)))
@@ -80,6 +91,21 @@ package final class ProgramHooks: ServiceHooks {
       : HookResult(.retry, reason: end.reason(path, "release", service.timeout))
   }
 
+  /// Set if a user other than root could choose what the hook does.
+  private func refusal(of hook: Hook, _ path: String) -> String? {
+    guard let programs: ServiceConfiguration.Programs = service.programs else { return nil }
+    let isRunning: Bool = mark.term != nil || wasLeader.load(ordering: .relaxed)
+    // Two leaders would be worse.
+    if hook == .demote, isRunning { return nil }
+    // A node must not take over a service that it could start or stop only by such a hook.
+    let others: [String] =
+      isRunning ? [] : [programs.promote, programs.demote].filter { $0 != path && Files.exists($0) }
+    for path in [path] + others {
+      if let cause: String = surroundings.environment.refusal(ofHook: path) { return "cannot start \(path): \(cause)" }
+    }
+    return nil
+  }
+
   private func limit(of hook: Hook) -> TimeSpan {
     switch hook {
     case .demote: service.demoteTimeout
@@ -93,7 +119,7 @@ package final class ProgramHooks: ServiceHooks {
     var term = context.term
     if case .promote(let own) = hook { term = own }
     let members = surroundings.members.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
-    var all = surroundings.environment
+    var all = surroundings.environment.variables
     all += [
       "AFLOAT_SERVICE=\(service.name)", "AFLOAT_MEMBERS=\(members.joined(separator: ","))",
       "AFLOAT_TERM=\(term?.description ?? "")", "AFLOAT_PLANNED=\(context.isPlanned ? "yes" : "no")",
@@ -124,6 +150,7 @@ package final class ProgramHooks: ServiceHooks {
     }
     if !service.hasCopies { report.history = .withoutData(report.role == .leader ? mark.term : nil) }
     report.reason = reason
+    wasLeader.store(report.role == .leader, ordering: .relaxed)
     var result = HookResult(outcome, report: report, reason: reason)
     result.findings = program.findings(in: end.output)
     return result

@@ -15,12 +15,15 @@ enum AddressLookup: Sendable {
 
   var address: IPAddress? { if case .found(let address) = self { address } else { nil } }
 
-  static func run(_ path: String, family: IPAddress.Family, fixed: [IPAddress], environment: [String]) -> AddressLookup
+  static func run(_ path: String, family: IPAddress.Family, fixed: [IPAddress], environment: ProgramEnvironment)
+    -> AddressLookup
   {
-    if let fault = Files.faultOfProgram(path) { return .failed("cannot run \(path): \(fault)") }
+    if let fault = Files.faultOfProgram(path) ?? environment.refusal(ofHook: path) {
+      return .failed("cannot run \(path): \(fault)")
+    }
     var output: [UInt8] = []
     do {
-      let child = ChildRun(try Program(path, environment: environment, errorsApart: true))
+      let child = ChildRun(try Program(path, environment: environment.variables, errorsApart: true))
       let outcome = try child.wait(
         until: Clock.monotonic + .seconds(longestSeconds),
         output: { bytes, stream in if stream == .output { output += bytes.prefix(outputByteCount - output.count) } })

@@ -17,7 +17,7 @@ struct DynamicLink {
   /// By name.
   private var mainPorts: [String: Set<UInt16>] = [:]
   private var store: AddressStore
-  private let environment: [String]
+  private let environment: ProgramEnvironment
   private let checks = BackgroundJob<(AddressVerifier.Check, ForwardCheck.Result)>()
   private var knocks: [HalfOpenConnection] = []
   private let arrivals = BackgroundJob<[PortKnock]>()
@@ -26,7 +26,7 @@ struct DynamicLink {
   private var lookupPath: String?
   private var lastLookup: AddressLookup?
 
-  init(stateDirectory: String, environment: [String]) {
+  init(stateDirectory: String, environment: ProgramEnvironment) {
     store = AddressStore(directory: stateDirectory)
     self.environment = environment
   }

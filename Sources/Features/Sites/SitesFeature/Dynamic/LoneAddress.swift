@@ -24,7 +24,7 @@ struct LoneAddress {
     due = nil
   }
 
-  mutating func step(environment: [String], now: Instant) {
+  mutating func step(environment: ProgramEnvironment, now: Instant) {
     if let (result, used) = lookups.takeResult(), used == path { last = result }
     guard let path, lookups.isIdle, now >= due ?? now else { return }
     due = now + Self.interval
