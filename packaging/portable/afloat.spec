@@ -63,6 +63,7 @@ fi
 /usr/lib/afloat
 /usr/lib/firewalld/services/afloat.xml
 /usr/lib/systemd/system/afloat.service
+/usr/lib/systemd/system-generators/afloat-generator
 /usr/lib/sysusers.d/afloat.conf
 /usr/lib/tmpfiles.d/afloat.conf
 /usr/libexec/afloat

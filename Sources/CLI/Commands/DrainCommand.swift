@@ -15,7 +15,8 @@ struct DrainCommand: ParsableCommand {
       Waits until the node is empty and even slow clients have received their responses. Ctrl-C does not cancel the
       drain. The drain survives restarts of the agent and ends with `afloat undrain`.
       A drain is refused if it would leave a pool without a working server, or a virtual IP without an eligible node.
-      Exit status: 0 drained, 2 usage error, 3 refused, 4 deadline passed, 5 the agent is unreachable or cannot save the drain.
+      Exit status: 0 drained, 1 cancelled or a unit was killed, 2 usage error, 3 refused, 4 deadline passed, \
+      5 the agent is unreachable or cannot save the drain.
       Example: afloat drain n1 --reason "new kernel" --deadline 5m
       """)
 

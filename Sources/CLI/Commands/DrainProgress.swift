@@ -31,7 +31,9 @@ package struct DrainProgress {
     missing = 0
     let time = Words.span(seconds: elapsedSeconds)
     switch drain.phase {
-    case .drained: return (erase() + "\(name) is drained (\(time))\(ended(drain))\n", 0)
+    case .drained:
+      let error: String = drain.error.map { ", but \(Words.printable($0))" } ?? ""
+      return (erase() + "\(name) is drained (\(time))\(ended(drain))\(error)\n", drain.error == nil ? 0 : 1)
     case .deadlinePassed:
       let left = drain.blocking.map { "  " + views.blocker($0) + "\n" }.joined()
       return (erase() + "\(name) was not empty at the deadline (\(time))\(ended(drain)); remaining:\n\(left)", 4)

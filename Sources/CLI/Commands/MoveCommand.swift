@@ -38,7 +38,12 @@ struct MoveCommand: ParsableCommand {
   func run() throws {
     let client = connection.client(timeout: Self.timeout)
     if check { return try preflight(client) }
-    let response = try client.ask(Endpoints.move, APIMoveRequest(vip: name, to: node, force: force ? true : nil))
+    let services: [APIService] = (try? client.get(Endpoints.services)) ?? []
+    let hasUnits: Bool = services.contains {
+      ($0.name == name || $0.vip == name) && $0.kind == ServiceConfiguration.Kind.unit.rawValue
+    }
+    let response = try connection.client(timeout: Self.timeout + (hasUnits ? ServiceConfiguration.longestStop : .zero))
+      .ask(Endpoints.move, APIMoveRequest(vip: name, to: node, force: force ? true : nil))
     let answer: APIMoveAnswer = try response.value()
     if connection.json { Terminal.write(connection.line(response.bytes)) } else { show(answer) }
     if let confirmation = try client.waitForReach(after: answer), !connection.json {

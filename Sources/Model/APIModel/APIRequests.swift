@@ -34,12 +34,16 @@ package struct APIDrain: Codable, Equatable, Sendable {
   package var blocking: [APIBlocker]
   /// Connections that were reset because the deadline had passed; absent where there were none.
   package var ended: Int?
+  /// Names the units that the drain had to kill; absent where there were none.
+  package var error: String?
 
   package init(
     node: String, phase: Phase, by: String, reason: String, since: APITime, deadline: APITime? = nil,
-    untilReboot: Bool = false, untilHealthy: Bool? = nil, blocking: [APIBlocker] = [], ended: Int? = nil
+    untilReboot: Bool = false, untilHealthy: Bool? = nil, blocking: [APIBlocker] = [], ended: Int? = nil,
+    error: String? = nil
   ) {
     self.ended = ended
+    self.error = error
     self.untilHealthy = untilHealthy
     self.node = node
     self.phase = phase
@@ -52,7 +56,7 @@ package struct APIDrain: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case node, phase, by, reason, since, deadline, blocking, ended
+    case node, phase, by, reason, since, deadline, blocking, ended, error
     case untilReboot = "until_reboot"
     case untilHealthy = "until_healthy"
   }

@@ -93,6 +93,12 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var isDelayed: Bool?
   /// It has handed the lead over as planned, a moment ago.
   package var hasHandedOver: Bool?
+  /// A planned stop waits for the units here.
+  package var isStoppingUnits: Bool?
+  /// The last planned stop had to kill a unit. This lasts until the next promotion here.
+  package var stopError: String?
+  /// The same for a stop during the present drain.
+  package var drainError: String?
   package var database: DatabaseDetails?
   /// Counts the `restart` and `reinit` commands that have ended here, and has the error of the last one.
   /// The count is nil until the service has started on this node.
@@ -156,6 +162,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
 
   /// The reason why a drain of the reporting node must still wait. `isSomewhere` tells whether any node is in a phase.
   package func obstacle(toDrainOf node: NodeName, isSomewhere: (Phase) -> Bool) -> String? {
+    if isStoppingUnits == true { return "its units are stopping" }
     if phase != .following { return isPaused ? "paused (run afloat resume \(name))" : "still the leader" }
     if leader == node || hasHandedOver == true || isSomewhere(.promoting), !isSomewhere(.leading) {
       return "no other node leads it yet"

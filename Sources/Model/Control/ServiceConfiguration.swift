@@ -43,6 +43,8 @@ package struct ServiceConfiguration: Codable, Hashable, Sendable {
   }
 
   package static let limit = 32
+  /// A planned stop kills the units after this time, whatever their own timeouts.
+  package static let longestStop = TimeSpan.seconds(3600)
 
   package var name: String
   package var kind: Kind

@@ -147,6 +147,7 @@ struct Assembly {
     events.record("agent_stopped", subject: node, cause: "asked to stop")
     events.flush(milliseconds: 1_000)
     try? Files.remove(directories.socketPath)
+    if let error: String = agent.parts.compactMap(\.stopError).first { throw StartFailure(error) }
   }
 
   private func noteFile() async {

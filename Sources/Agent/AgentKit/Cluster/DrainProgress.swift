@@ -102,6 +102,12 @@ package struct DrainProgress: Sendable {
     return blockers
   }
 
+  /// Set if the drain had to kill a service's unit.
+  package func error(of node: NodeName) -> String? {
+    let errors: [String] = (reports[node]?.report.services ?? []).compactMap(\.drainError)
+    return errors.isEmpty ? nil : errors.joined(separator: "; ")
+  }
+
   private func isSomewhere(_ phase: ServiceView.Phase, _ service: String) -> Bool {
     reports.values.contains { received in
       now - received.at <= Self.freshFor

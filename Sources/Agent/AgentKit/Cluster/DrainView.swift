@@ -49,7 +49,7 @@ package struct DrainView: ClusterReading, Sendable {
           APITime(unixNanoseconds: since.addingReportingOverflow($0.nanoseconds).partialValue)
         },
         untilReboot: intent.untilReboot, untilHealthy: intent.untilHealthy, blocking: blockers,
-        ended: ended == 0 ? nil : ended)
+        ended: ended == 0 ? nil : ended, error: progress.error(of: node))
     }
   }
 

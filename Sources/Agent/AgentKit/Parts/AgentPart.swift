@@ -18,6 +18,8 @@ package protocol AgentPart: Sendable {
   func prepareStop() async -> Bool
   /// The children have ended.
   func stop() async
+  /// Harm that the stop has done. The agent then exits with status 1.
+  var stopError: String? { get }
 
   // MARK: Planned changes
 
@@ -52,6 +54,7 @@ extension AgentPart {
   package var outlastsChildren: Bool { false }
   package func prepareStop() async -> Bool { true }
   package func stop() async {}
+  package var stopError: String? { nil }
   package func risks(of change: ProposedChange) async -> [Risk] { [] }
   package func prepare(_ reload: inout Reload) async throws -> PreparedReload? { nil }
   package func follow(_ plan: SupervisorPlan) async {}

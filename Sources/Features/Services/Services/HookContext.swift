@@ -15,6 +15,8 @@ package struct HookContext: Hashable, Sendable {
   /// See `ServiceRecord.firstTerm`.
   package var firstTerm: Term?
 
+  /// Of `demote`: see `LocalCopy.isStopPatient`.
+  package var isPatient = false
   /// Of `rebuild`: an operator has asked for a full copy.
   package var isReinit = false
   /// Of `rebuild`: an operator has given up the writes that were made here outside the service's terms.
@@ -43,6 +45,7 @@ extension HookContext {
     (isPaused, isReinit, mayDiscard) = (node.isPaused, node.copy.command == .reinit, node.copy.mayDiscard)
     (lossAccepted, firstTerm) = (node.voter.record?.lossAccepted, node.voter.record?.firstTerm)
     isFenced = node.mustDemote && !node.isDeposed
+    isPatient = node.copy.isStopPatient
     if case .leading(let leadership) = node.phase {
       isLeading = true
       if !leadership.isPromoted { transfer = node.transfer?.payload ?? "" }

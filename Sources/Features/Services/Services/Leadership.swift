@@ -215,4 +215,6 @@ struct Handover: Hashable, Sendable {
   /// An operator asked for it, so no failback undoes it.
   var isOrdered = false
   var hasBegun = false
+  /// The service has ended in part, or is unhealthy.
+  var isAfterFailure = false
 }

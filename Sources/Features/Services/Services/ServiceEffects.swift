@@ -88,6 +88,8 @@ package enum ServiceEvent: Sendable {
   case removed
   /// The agent is about to end.
   case stopping
+  /// The stopping agent waits for no successor any more: end the service in order, and then give up the lease.
+  case shutDown
   /// By node: the number of DNS names that follow the service, and that its site cannot serve.
   case unservedNames([NodeName: Int])
   /// A cloud would not send clients here. The node gets no planned handover, but still stands in a failover.

@@ -21,7 +21,7 @@ extension ServiceNode {
     else { return }
     if setup.stopsWithLease {
       guard setup.databases.contains(node), standbys.contains(node, now) else { return }
-      leadership.handover = Handover(successor: node, isOrdered: isOrdered)
+      leadership.handover = Handover(successor: node, isOrdered: isOrdered, isAfterFailure: copy.report?.isFit == false)
       begin(&leadership, now)
     } else {
       guard let report = copy.report, report.flushed[node] != nil, leadership.record.copies.contains(node) else {
@@ -44,6 +44,28 @@ extension ServiceNode {
     if let handover = leadership.handover, handover.isOrdered, let node = handover.successor {
       effects.append(.send(.placed(after: leadership.record.term), to: node))
     }
+  }
+
+  /// No other node can start the service while this one has the lease.
+  var mayWaitForStop: Bool {
+    guard setup.waitsForStop, hasLease, case .leading(let leadership) = phase else { return false }
+    return leadership.handover?.isAfterFailure == false
+  }
+
+  /// The next leader waits only `endsWithin`. The interruption is repeated, because the hook may not have begun yet.
+  mutating func hurryStopIfNeeded(_ now: Instant) {
+    guard copy.running == .demote, copy.isStopPatient, !hasLease else { return }
+    effects.append(.interruptHook)
+    wakeAt = min(wakeAt, now + setup.retry)
+  }
+
+  mutating func shutDown(_ now: Instant) {
+    guard setup.waitsForStop, !isPaused, case .leading(var leadership) = phase, leadership.handover == nil else {
+      return
+    }
+    leadership.handover = Handover()
+    begin(&leadership, now)
+    phase = .leading(leadership)
   }
 
   /// A drain was admitted with regard to the sites' health, or forced.

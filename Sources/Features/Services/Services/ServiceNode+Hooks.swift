@@ -9,6 +9,8 @@ package struct LocalCopy: Hashable, Sendable {
   package internal(set) var running: Hook?
   /// A hook that began before a new term was sealed does not count for it.
   var isRunningStale = false
+  /// The last hook is a `demote` without `demote_timeout`. The end of the lease interrupts it.
+  package internal(set) var isStopPatient = false
   /// Of a service that ends with its lease: something of it may be at work here, also from before this agent.
   var mayRun = true
   /// The database was last seen as a primary, or told to become one. One that does not respond may only hang. Nil at first.

@@ -113,6 +113,7 @@ package struct ServiceNode: Sendable {
     case .stopping:
       isStopping = true
       holdBackWorseSites()
+    case .shutDown: shutDown(now)
     case .unservedNames(let counts):
       for node in setup.databases where !siteAllowsFailback(to: node) { sites.unhealthyAt[node] = now }
       sites.unserved = counts
@@ -158,6 +159,7 @@ package struct ServiceNode: Sendable {
       copy.running = hook
       copy.isRunningStale = false
       if case .promote = hook { (copy.mayRun, copy.wasPrimary) = (true, true) }
+      copy.isStopPatient = hook == .demote && mayWaitForStop
       // The last report is void: a lease that comes meanwhile does not find a leader here.
       if hook == .demote || hook == .restart { copy.report = nil }
       // A leader keeps its lease meanwhile, and stands again afterwards.
@@ -172,6 +174,7 @@ package struct ServiceNode: Sendable {
     let lookAt = copy.retryAt > now ? copy.retryAt : copy.checkAt
     wakeAt = min(sendAt, hasDatabase && copy.running == nil ? lookAt : .distantFuture)
     for end in [restsUntil, invitedUntil, sites.yieldsUntil, graceEnds] where now < end { wakeAt = min(wakeAt, end) }
+    hurryStopIfNeeded(now)
   }
 
   /// Whether this node should have the lease, as far as it knows.
@@ -401,7 +404,7 @@ package struct ServiceNode: Sendable {
     let replicas = successorsAfterEnd(of: leadership)
     if setup.stopsWithLease, !standbys.isEmpty(now) {
       // Processes that are left of the service end first.
-      leadership.handover = Handover()
+      leadership.handover = Handover(isAfterFailure: true)
       begin(&leadership, now)
       phase = .leading(leadership)
     } else if rule.acknowledgements > 0, leadership.isOpen, !replicas.isEmpty {

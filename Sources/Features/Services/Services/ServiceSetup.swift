@@ -31,6 +31,8 @@ package struct ServiceSetup: Hashable, Sendable {
   /// Of such a service: it has ended so long after the lease, at the latest. A new leader waits for that, unless the earlier one
   /// says that it has ended.
   package var endsWithin = TimeSpan.seconds(6)
+  /// Of such a service: in a planned handover, `demote` takes as long as the service needs, while the lease lasts.
+  package var waitsForStop = false
   /// Drawn by this node. It counts if no record has one yet.
   package var secret = ""
   /// Names this start of the machine.

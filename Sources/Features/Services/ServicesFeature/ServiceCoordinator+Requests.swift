@@ -53,7 +53,9 @@ extension ServiceCoordinator {
     guard let to = NodeName(request.to) else { throw Refusal(.notFound, "there is no member \(request.to)") }
     guard let leader = try leader(handingOver: name, to: to) else { return try await takeOver(name, by: to) }
     if leader == plan.node { return try await moveFromHere(request) }
-    let answer = await peers.request(ServicePeerCommand.moveService(request), of: leader, timeout: Self.moveLimit)
+    let hasUnits: Bool = plan.services.contains { $0.name == name && $0.kind == .unit }
+    let limit: Duration = Self.moveLimit + .nanoseconds(hasUnits ? ServiceConfiguration.longestStop.nanoseconds : 0)
+    let answer = await peers.request(ServicePeerCommand.moveService(request), of: leader, timeout: limit)
     if case .moved(let moved) = answer { return moved }
     throw answer?.refusal
       ?? Refusal(
@@ -150,6 +152,9 @@ extension ServiceCoordinator {
     let deadline = Clock.monotonic + Self.openingLimit
     while Clock.monotonic < deadline {
       if let view = views[to, name], view.phase == .leading {
+        if let error: String = views[plan.node, name]?.stopError {
+          throw Refusal(.timedOut, "\(name) has moved to \(to), but \(error)")
+        }
         let opened = view.sinceUnixNanoseconds - (cluster.state.clockSkews.ahead(of: .now)[to] ?? .zero).nanoseconds
         let gap = Double(opened - (try await shut.value)) / 1e6
         return APIMoveAnswer(

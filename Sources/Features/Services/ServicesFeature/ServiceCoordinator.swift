@@ -21,6 +21,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     /// By service: the nodes that have reported writes which the leader lacks. They may be switched off before their removal.
     var ahead: [String: Set<NodeName>] = [:]
     var lags: ReplicaLags = ReplicaLags()
+    var stopError: String?
   }
 
   /// A report lists the extensions of only so many services, so that it fits a frame of the channel.
@@ -82,13 +83,29 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   }
 
   func prepareStop() async -> Bool {
-    await services.handOver { service in
+    let earlier: [ServiceView] = services.views.filter { $0.stopError != nil }
+    // Every wait of the handover has its own limit.
+    let extensions = Task { [controls] in
+      while true {
+        try await Task.sleep(for: .seconds(1))
+        controls.extendStop(by: .zero)
+      }
+    }
+    defer {
+      extensions.cancel()
+      let killed: ServiceView? = services.views.first { view in
+        view.stopError != nil && !earlier.contains { $0.name == view.name }
+      }
+      seen.withLock { $0.stopError = killed?.stopError }
+    }
+    return await services.handOver { service in
       let others = members.filter { $0.alive && $0.name != plan.node }.map(\.name)
       return reportedViews(of: service).filter { others.contains($0) && ($1.isFit || $1.phase != .following) }.map(
         \.value)
     }
   }
 
+  var stopError: String? { seen.withLock { $0.stopError } }
   func stop() { services.stop() }
   func follow(_ plan: SupervisorPlan) { services.take(.init(self.plan)) }
   func hear(_ notice: ChildNotice) {

@@ -55,6 +55,7 @@ final class ServiceLane: @unchecked Sendable {
   private(set) var diskFault: String?
   private var changedAt: ClockReading?
   private var handedOverAt: Instant?
+  private var plannedStop: PlannedStop = PlannedStop()
   private var leaderSeen: Term?
   private var isStopped = false
   private var pause: PauseIntent?
@@ -123,8 +124,14 @@ final class ServiceLane: @unchecked Sendable {
   /// For a stopped lane whose service is configured again. Its lease is over, and other nodes wait only `endsWithin` for this one.
   func interruptLastHook() {
     queue.async { [self] in
-      if node.setup.stopsWithLease, node.copy.running != Hook.demote { running?.interrupt() }
+      if node.setup.stopsWithLease, node.copy.running != Hook.demote || node.copy.isStopPatient { running?.interrupt() }
     }
+  }
+
+  /// On return, the view shows whether a planned stop has begun.
+  func shutDown() async {
+    post(.shutDown)
+    await withCheckedContinuation { done in queue.async { done.resume() } }
   }
 
   func post(_ event: ServiceEvent) { queue.async { [self] in tell(event) } }
@@ -310,6 +317,7 @@ final class ServiceLane: @unchecked Sendable {
         }
         hookFault = result.reason
         noteStart(hook, result)
+        plannedStop.note(hook, context, result, isDraining: node.isDraining)
         noteFindings(hook, context, result)
         let report = hook == .check ? believed(result.report, after: Clock.monotonic - began) : result.report
         if let report, !isStopped { watchLeader(report) }
@@ -411,6 +419,7 @@ final class ServiceLane: @unchecked Sendable {
     view.sinceUnixNanoseconds = changedAt?.dated(by: .now).unixNanoseconds ?? 0
     if let handedOverAt, Clock.monotonic - handedOverAt < .seconds(15) { view.hasHandedOver = true }
     view.database = database
+    plannedStop.show(in: &view, of: node)
     renouncement.show(in: &view, at: Clock.monotonic)
     // `afloat pause` waits for this: the check lets the leader's database start as a primary.
     if view.role == .leader, node.setup.marksEachStart, !hasCheckedInPause, !node.overrides.isResuming {

@@ -17,7 +17,10 @@ package enum ServicesFeature: Feature {
           "release", environment: ManagedClusters.environment(of: cluster))
         if !answer.reason.isEmpty { context.logger.warning("\(answer.reason)") }
       }
-      guard let cluster = context.cluster else { return [ServiceRoutes(coordinator: nil, board: context.board)] }
+      let units: UnitGuard = UnitGuard(context)
+      guard let cluster = context.cluster else {
+        return [units, ServiceRoutes(coordinator: nil, board: context.board)]
+      }
       let promotions: PendingPromotions = PendingPromotions()
       let coordinator = ServiceCoordinator(cluster, directory: context.stateDirectory) { service, members in
         LoggedHooks(
@@ -28,7 +31,7 @@ package enum ServicesFeature: Feature {
           logger: context.logger)
       }
       return [
-        FormerReplica(coordinator: coordinator, context: context), coordinator,
+        units, FormerReplica(coordinator: coordinator, context: context), coordinator,
         PasswordController(coordinator: coordinator), HealthPorts(coordinator: coordinator, promotions: promotions),
         ServiceRoutes(coordinator: coordinator, board: context.board),
       ]

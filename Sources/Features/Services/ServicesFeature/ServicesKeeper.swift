@@ -304,6 +304,7 @@ package final class ServicesKeeper: Sendable {
     setup.spansSites = members.contains { $0.site != nil }
     setup.stopsWithLease = !service.hasCopies
     setup.endsWithin = service.demoteTimeout + timeToKill
+    setup.waitsForStop = service.kind == .unit
     setup.every = service.every
     // A replica may need its running hook, a `demote` and a `follow`, and a check after two of them.
     setup.reportTimeout = service.timeout * 4 + service.demoteTimeout
@@ -344,6 +345,8 @@ package final class ServicesKeeper: Sendable {
         state.lanes[$0.name]
       }
     }
+    for lane in lanes { await lane.shutDown() }
+    for lane in lanes { await PlannedStop.wait(for: lane) }
     for lane in lanes { lane.leaseIs(0) }
     let longest = state.withLock {
       $0.settings.services.filter { !$0.hasCopies }.map { $0.timeout + $0.demoteTimeout }.max()
@@ -388,13 +391,14 @@ package final class ServicesKeeper: Sendable {
     }
     try before.requireSynchronous(node)
     lane.post(.move(to: node))
-    let deadline = Clock.monotonic + Self.moveLimit
+    var deadline = Clock.monotonic + Self.moveLimit
     var hasBegun = false
     while Clock.monotonic < deadline {
       try await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
       let isPreparing = lane.isHandingOver
       let view = lane.view
       if view.leader != before.leader { return }
+      if view.isStoppingUnits == true { deadline = Clock.monotonic + Self.moveLimit }
       if view.phase != .leading { hasBegun = true } else if hasBegun { break }
       guard !hasBegun, !isPreparing else { continue }
       if Clock.monotonic >= deadline - Self.moveLimit + Self.patienceToBegin {

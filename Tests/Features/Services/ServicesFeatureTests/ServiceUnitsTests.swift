@@ -17,13 +17,13 @@ private let term = Term("17.n2")!
   private static let systemctl = """
     cd "${0%/*}"; command=$1; shift; unit=$1
     case $command in
-      show) shift; for unit; do
+      show) shift 2; for unit; do
           file=disabled; load=loaded; case $unit in masked*) load=masked;; enabled*) file=enabled;; esac
           [ -e $unit ] || echo inactive > $unit
           printf 'Type=simple\\nLoadState=%s\\nActiveState=%s\\nUnitFileState=%s\\n\\n' $load $(cat $unit) $file; done;;
       start) echo "start $unit" >> log; case $unit in failing*) echo "Job for $unit failed." >&2; echo failed > $unit; exit 1;; esac
         echo active > $unit;;
-      stop) echo "stop $unit" >> log; case $unit in deaf*) exec sleep 600;; esac; echo inactive > $unit;;
+      stop) echo "stop $unit" >> log; case $unit in deaf*) exec sleep 600;; slow*) sleep 0.5;; esac; echo inactive > $unit;;
       kill) echo "kill $2" >> log; echo failed > $2;;
     esac
     """
@@ -64,6 +64,15 @@ private let term = Term("17.n2")!
     #expect(result.outcome == .done)
     #expect(result.reason == "deaf.service did not stop in time (demote_timeout) and was killed")
     #expect(log().suffix(3) == ["stop deaf.service", "kill deaf.service", "stop data.mount"])
+  }
+
+  @Test func `get more time than demote_timeout for a planned stop`() throws {
+    let hooks = try hooks("slow.service", demoteTimeout: .milliseconds(100))
+    _ = hooks.run(.promote(term), HookContext())
+    var context = HookContext(isPlanned: true)
+    context.isPatient = true
+    let result = hooks.run(.demote, context)
+    #expect(result.outcome == .done && result.killed.isEmpty && log().last == "stop slow.service")
   }
 
   @Test func `that end by themselves, or run without being asked, are told`() throws {

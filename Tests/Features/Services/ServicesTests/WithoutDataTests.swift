@@ -15,7 +15,7 @@ import Testing
   private func stage(_ name: String = "n2") -> Stage {
     var setup = ServiceSetup(
       voters: VoterLists(["n1", "n2", "n3"].map(node)), databases: ["n1", "n2", "n3"].map(node))
-    setup.stopsWithLease = true
+    (setup.stopsWithLease, setup.waitsForStop) = (true, true)
     return Stage(name, setup)
   }
 
@@ -79,6 +79,23 @@ import Testing
     #expect(stage.hook == .demote)
   }
 
+  @Test(arguments: [ServiceEvent.move(to: node("n3")), .draining(true), .stopping, .shutDown])
+  func `gets its time for a planned stop, while the lease lasts`(_ event: ServiceEvent) {
+    var stage = leader()
+    stage.tell(.message(.standby(stage.term!, isReady: true), from: node("n3")))
+    stage.tell(event)
+    #expect(stage.hook == .demote && HookContext(of: stage.node).isPatient)
+    stage.wait(.seconds(600))
+    #expect(stage.node.hasLease && !stage.effects.contains(.interruptHook))
+    stage.tell(.leaseLost)
+    #expect(stage.effects.contains(.interruptHook))
+    stage.wait(stage.node.wakeAt - stage.now)
+    #expect(stage.effects.contains(.interruptHook), "the hook may have begun after the first interruption")
+    stage.end(.retry)
+    stage.wait(.milliseconds(20))
+    #expect(stage.hook == .demote && !HookContext(of: stage.node).isPatient && !stage.effects.contains(.interruptHook))
+  }
+
   @Test func `does not return to an agent that is stopping`() {
     var stage = leader()
     stage.tell(.stopping)
@@ -94,6 +111,7 @@ import Testing
     stage.tell(.message(.standby(stage.term!, isReady: true), from: node("n3")))
     stage.tell(.databaseEnded)
     #expect(stage.effects.contains(.shutGate) && stage.hook == .demote, "a part of it may still run")
+    #expect(!HookContext(of: stage.node).isPatient)
     stage.end()
     #expect(stage.effects.contains(.handLease(to: nil)))
     alone.tell(.databaseEnded)

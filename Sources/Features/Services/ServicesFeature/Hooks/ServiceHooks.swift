@@ -11,6 +11,8 @@ package struct HookResult: Sendable {
   package var reason: String
   /// Of a check of PostgreSQL.
   package var findings: DatabaseFindings?
+  /// Of `demote`: the units that did not stop in time.
+  package var killed: [String] = []
 
   package init(_ outcome: HookOutcome, report: CopyReport? = nil, reason: String = "") {
     self.outcome = outcome

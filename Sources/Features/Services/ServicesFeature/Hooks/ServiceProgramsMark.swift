@@ -5,9 +5,22 @@ package import Kernel
 package import Services
 
 package struct ServiceMark: Sendable {
-  private let path: String
+  private let stem: String
+  private var path: String { "\(stem).term" }
 
-  package init(service: String, runFolder: String) { path = "\(runFolder)/service-\(service).term" }
+  package init(service: String, runFolder: String) { stem = "\(runFolder)/service-\(service)" }
+
+  /// Matches a file while the service leads here, or is paused.
+  var permitPattern: String { "\(stem).{term,paused}" }
+
+  func setPaused(_ isPaused: Bool) {
+    guard isPaused != Files.exists("\(stem).paused") else { return }
+    if isPaused {
+      try? Files.replace("\(stem).paused", with: [], mode: 0o644)
+    } else {
+      try? Files.remove("\(stem).paused")
+    }
+  }
 
   /// Also where a promotion has begun, and may have failed.
   package var term: Term? {

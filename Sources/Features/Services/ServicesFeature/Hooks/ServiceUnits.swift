@@ -10,6 +10,7 @@ package final class UnitHooks: ServiceHooks {
   private let mark: ServiceMark
   private let systemd: Systemd
   private static let leastShare = TimeSpan.milliseconds(100)
+  private static let pollInterval = TimeSpan.milliseconds(100)
   private static let patienceAfterKill = TimeSpan.seconds(2)
 
   /// - Parameter systemctl: another program in tests.
@@ -26,7 +27,7 @@ package final class UnitHooks: ServiceHooks {
     return switch hook {
     case .check: check()
     case .promote(let term): promote(term)
-    case .demote: demote()
+    case .demote: demote(isPatient: context.isPatient)
     case .follow, .sync, .rebuild, .restart: HookResult(.done)
     }
   }
@@ -76,45 +77,61 @@ package final class UnitHooks: ServiceHooks {
   }
 
   /// Stops the units in the reverse order. One that takes longer than its share of the time is killed before the next one's turn, which
-  /// may depend on that: a file system on the programs that use it.
-  private func demote() -> HookResult {
-    let deadline = Clock.monotonic + service.demoteTimeout
-    var killed: [String] = []
-    var left: [String] = []
+  /// may depend on that: a file system on the programs that use it. A patient stop leaves the timeouts to systemd.
+  private func demote(isPatient: Bool) -> HookResult {
+    let deadline = Clock.monotonic + (isPatient ? ServiceConfiguration.longestStop : service.demoteTimeout)
+    var (killed, left): ([String], [String]) = ([], [])
+    var result: HookResult = HookResult(.done)
     do throws(UnitFailure) {
       for (index, unit) in service.units.reversed().enumerated() {
         let now = Clock.monotonic
-        let share = max(Self.leastShare, (deadline - now) / Int64(service.units.count - index))
-        do throws(UnitFailure) { try systemd.run(["stop", unit], until: now + share) } catch {
-          guard try isRunning(unit) else { continue }
-          if try kill(unit) { killed.append(unit) } else { left.append(unit) }
-        }
+        let share = max(Self.leastShare, (deadline - now) / Int64(isPatient ? 1 : service.units.count - index))
+        let late: [String] = try stop(unit, until: now + share)
+        killed += late
+        left += try kill(late)
+      }
+      if !left.isEmpty {
+        throw UnitFailure(reason: "\(left.joined(separator: ", ")) cannot be stopped, not even by SIGKILL")
+      }
+      mark.clear()
+      if !killed.isEmpty {
+        let limit: String = isPatient ? "TimeoutStopSec" : "demote_timeout"
+        result.reason = "\(killed.joined(separator: ", ")) did not stop in time (\(limit)) and was killed"
       }
     } catch {
-      return HookResult(.retry, reason: error.reason)
+      result = HookResult(.retry, reason: error.reason)
     }
-    if !left.isEmpty {
-      return HookResult(.retry, reason: "\(left.joined(separator: ", ")) cannot be stopped, not even by SIGKILL")
-    }
-    mark.clear()
-    return HookResult(
-      .done,
-      reason: killed.isEmpty
-        ? "" : "\(killed.joined(separator: ", ")) did not stop in time (demote_timeout) and was killed")
+    result.killed = killed
+    return result
   }
 
-  /// True when it has ended. Its stop is still asked for, so systemd does not start it again.
-  private func kill(_ unit: String) throws(UnitFailure) -> Bool {
+  /// Waits for the unit and for those that stop with it. Returns the ones that missed the deadline or their own timeout.
+  private func stop(_ unit: String, until deadline: Instant) throws(UnitFailure) -> [String] {
+    let before: [UnitState] = try systemd.stopGroup(of: unit, within: service.timeout).filter(\.isRunning)
+    try? systemd.run(["stop", unit], until: max(deadline, Clock.monotonic + Self.leastShare))
+    while true {
+      let states: [UnitState] = try systemd.look(at: Set(before.map(\.name) + [unit]).sorted(), within: service.timeout)
+      let busy: [UnitState] = states.filter { $0.name == unit ? $0.isRunning : $0.isStopping }
+      if !busy.contains(where: \.isStopping) || Clock.monotonic >= deadline {
+        let timedOut: [UnitState] = states.filter { state in
+          state.hasTimedOut && !state.isRunning && before.contains { $0.name == state.name }
+        }
+        return (busy + timedOut).map(\.name)
+      }
+      Threads.sleep(Self.pollInterval)
+    }
+  }
+
+  /// Returns the units that survive. Their stop is still asked for, so systemd does not start them again.
+  /// With `SendSIGKILL=no`, a unit has processes left after its own timeout.
+  private func kill(_ units: [String]) throws(UnitFailure) -> [String] {
     let deadline = Clock.monotonic + Self.patienceAfterKill
-    while Clock.monotonic < deadline {
-      _ = try? systemd.run(["kill", "--signal=KILL", unit], until: deadline)
-      if try !isRunning(unit) { return true }
-      Threads.sleep(.milliseconds(20))
+    var left: [String] = units
+    while !left.isEmpty, Clock.monotonic < deadline {
+      try? systemd.run(["kill", "--signal=KILL"] + left, until: deadline)
+      left = try systemd.look(at: left, within: service.timeout).filter { $0.isRunning || $0.hasTasks }.map(\.name)
+      if !left.isEmpty { Threads.sleep(.milliseconds(20)) }
     }
-    return false
-  }
-
-  private func isRunning(_ unit: String) throws(UnitFailure) -> Bool {
-    try systemd.look(at: [unit], within: service.timeout).contains(where: \.isRunning)
+    return left
   }
 }

@@ -18,6 +18,24 @@ package struct UnitState: Equatable, Sendable {
   package var type: String
   /// Of a unit that systemd does not start again: its end is the end of the service.
   package var process: Int32?
+  /// A job of systemd waits or runs.
+  var hasJob: Bool
+  /// systemd gave up waiting for its last start or stop.
+  var hasTimedOut: Bool
+  var hasTasks: Bool
+  /// See `UnitGuard`.
+  var isGuarded: Bool
+  var stopsWhenUnneeded: Bool
+  /// systemd passes its stop on to these units, and its start to those.
+  var stopped: [String]
+  var started: [String]
+
+  fileprivate static let stopProperties: [Substring] = [
+    "ConsistsOf", "BoundBy", "RequiredBy", "RequisiteOf", "PropagatesStopTo",
+  ]
+  fileprivate static let startProperties: [Substring] = ["Wants", "Requires", "BindsTo", "Upholds"]
+
+  var isStopping: Bool { isRunning && (hasJob || activity == "deactivating") }
 
   /// Also while it starts or stops: something of it may be at work.
   package var isRunning: Bool { !["inactive", "failed"].contains(activity) }
@@ -31,9 +49,9 @@ package struct UnitState: Equatable, Sendable {
     }
   }
 
-  /// It would run on nodes that do not lead, until the agent has started there.
+  /// Without the guard, it would run on nodes that do not lead, until the agent has started there.
   var warning: String? {
-    file.hasPrefix("enabled")
+    file.hasPrefix("enabled") && !isGuarded
       ? "\(name) is enabled at boot, but only Afloat may start it: run systemctl disable \(name)" : nil
   }
 
@@ -55,10 +73,22 @@ package struct UnitState: Equatable, Sendable {
     guard blocks.count == units.count else { return nil }
     return zip(units, blocks).map { name, block in
       func value(_ key: Substring) -> String { String(block[key] ?? "") }
+      func names(_ keys: [Substring]) -> [String] { keys.flatMap { Self.names(in: value($0)) } }
       return UnitState(
         name: name, load: value("LoadState"), activity: value("ActiveState"), file: value("UnitFileState"),
         type: value("Type"),
-        process: value("Restart") == "no" ? Int32(value("MainPID")).flatMap { $0 > 0 ? $0 : nil } : nil)
+        process: value("Restart") == "no" ? Int32(value("MainPID")).flatMap { $0 > 0 ? $0 : nil } : nil,
+        hasJob: !value("Job").isEmpty, hasTimedOut: value("Result") == "timeout",
+        hasTasks: Int(value("TasksCurrent")) ?? 0 > 0, isGuarded: value("DropInPaths").contains(UnitGuard.dropIn),
+        stopsWhenUnneeded: value("StopWhenUnneeded") == "yes", stopped: names(stopProperties),
+        started: names(startProperties))
+    }
+  }
+
+  /// systemctl quotes a name with a backslash, as a shell would need it.
+  private static func names(in list: String) -> [String] {
+    list.split(separator: " ").map {
+      $0.hasPrefix("\"") ? String($0.dropFirst().dropLast()).replacing("\\\\", with: "\\") : String($0)
     }
   }
 }
@@ -67,18 +97,41 @@ struct Systemd: Sendable {
   let path: String
   let runner: ServiceProgramRunner
 
+  /// Further related units are not followed.
+  private static let maximumRelatedCount: Int = 256
+  private static let properties: String =
+    "LoadState,ActiveState,UnitFileState,Type,Restart,MainPID,Job,Result,TasksCurrent,DropInPaths,StopWhenUnneeded,"
+    + (UnitState.stopProperties + UnitState.startProperties).joined(separator: ",")
+
   /// Throws with what systemctl printed, unless it ends with 0.
   func run(_ words: [String], until deadline: Instant) throws(UnitFailure) {
     _ = try answer(words, until: deadline, keepsOutput: false)
   }
 
   func look(at units: [String], within limit: TimeSpan) throws(UnitFailure) -> [UnitState] {
-    let words = ["show", "--property=LoadState,ActiveState,UnitFileState,Type,Restart,MainPID"] + units
+    guard !units.isEmpty else { return [] }
+    // A name may begin with a dash, as in -.mount.
+    let words = ["show", "--property=\(Self.properties)", "--"] + units
     let text = try answer(words, until: Clock.monotonic + limit, keepsOutput: true)
     guard let states = UnitState.read(text, of: units) else {
       throw UnitFailure(reason: "systemctl show \(units.joined(separator: " ")) printed unexpected output")
     }
     return states
+  }
+
+  /// The unit, and then all that stop with it, such as a target's services.
+  func stopGroup(of unit: String, within limit: TimeSpan) throws(UnitFailure) -> [UnitState] {
+    var (group, judged): ([UnitState], [String: UnitState]) = ([], [:])
+    var next: [UnitState] = try look(at: [unit], within: limit)
+    while !next.isEmpty, group.count < Self.maximumRelatedCount {
+      group += next
+      let stopped: Set<String> = Set(next.flatMap(\.stopped))
+      let names: [String] = stopped.union(next.flatMap(\.started)).subtracting(group.map(\.name)).sorted()
+      let new: [String] = Array(names.filter { judged[$0] == nil }.prefix(Self.maximumRelatedCount))
+      for state in try look(at: new, within: limit) { judged[state.name] = state }
+      next = names.compactMap { judged[$0] }.filter { stopped.contains($0.name) || $0.stopsWhenUnneeded }
+    }
+    return group
   }
 
   private func answer(_ words: [String], until deadline: Instant, keepsOutput: Bool) throws(UnitFailure) -> String {

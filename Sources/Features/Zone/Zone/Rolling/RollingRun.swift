@@ -253,6 +253,7 @@ package struct RollingRun: Sendable {
         let advice: String = sight.hasClients && record.forces != true ? Self.forceAdvice : ""
         return wait(index, "its drain did not finish", blocker, now, limit: record.longestDrain, advice: advice)
       }
+      if let error: String = sight.drainError { return enter(.failed, index, now, cause: error) }
       if hasLostTurn { return wait(index, "it was not started", "another server has not come back", now) }
       if record.reboots {
         // The boot id of a silent machine may be that of its former life.

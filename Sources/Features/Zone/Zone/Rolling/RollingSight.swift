@@ -23,6 +23,8 @@ package struct RollingSight: Sendable {
   package var movedFlows: Int = 0
   /// A pool has lost all its other servers since the drain was admitted.
   package var isNeeded = false
+  /// Its drain had to kill a service's unit.
+  package var drainError: String?
   /// The last word of its agent; nil while that is silent.
   package var heardAt: Instant?
   /// Nil for a core member.

@@ -53,6 +53,7 @@ extension RollingCluster {
     (sight.heardAt, sight.boot) = (life?.heardAt, life?.boot)
     let progress = core.drainView.progress(of: name)
     let blockers: [APIBlocker] = progress.blockers(of: name)
+    sight.drainError = progress.error(of: name)
     sight.hasClients = blockers.contains { $0.connections > 0 }
     sight.blocker = blockers.first.map {
       "\($0.name)\($0.kind == .node ? "" : " on \($0.node)"): \($0.detail)"
