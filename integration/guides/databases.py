@@ -87,6 +87,8 @@ class Databases(Upgradable):
         first = self.machines[0]
         with open(first.path(f"{ETC}/pg_hba.conf"), "a", encoding="utf-8") as rules:
             rules.write(f"{JUDGE_MAY_CONNECT}\n")
+        # `init` refuses to open the port for a `trust` rule.
+        first.path(f"{ETC}/conf.d/00-listen.conf").write_text("listen_addresses = '*'\n")
         self.start_empty_databases()
         guide = Guide(Page(DOCS / "guides/postgresql.md"), {member.name: member for member in self.members})
         guide.instead = WORDS

@@ -39,13 +39,14 @@ def test_a_former_leader_is_rewound_over_tls(agency: Agency) -> None:
     assert data.stat().st_ino == before, agency.machine(leader).run("journalctl", "-u", "afloat", "-g", "event=service_").stdout
 
 
-def test_a_full_copy_works_over_tls_and_a_server_without_tls_is_reported(agency: Agency) -> None:
+def test_a_full_copy_works_over_tls_and_a_server_without_tls_gets_a_key(agency: Agency) -> None:
     leader, other = agency.calm()
     agency.machine(leader).run("afloat", "service", "db", "reinit", agency.machine(other).name, timeout=600)
     agency.calm()
     agency.sql(other, "alter system set ssl = off")
     agency.sql(other, "select pg_reload_conf()")
-    agency.wait(lambda: "between sites needs TLS" in agency.status(agency.machine(leader)), "the cause in the status")
+    agency.wait(lambda: "lacks the leader's ssl = on" in agency.status(agency.machine(leader)), "the difference in the status")
+    agency.wait(lambda: agency.sql(other, "show ssl_key_file").endswith("afloat.pem"), "Afloat's own key")
     agency.sql(other, "alter system reset ssl")
     agency.sql(other, "select pg_reload_conf()")
     agency.calm()

@@ -6,6 +6,7 @@
 The older package is built from the commit, which takes some ten minutes once. $AFLOAT_OLDER_BIN may name a directory with that
 commit's release programs instead. While versions are mixed, a move and a power cut each pass the lead from the older version
 to the current one, and the other way. No acknowledged write may be lost, and no replica may get a new copy.
+The servers have `ssl = off`, so the older ones have no TLS.
 """
 
 from __future__ import annotations
@@ -98,11 +99,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="afloat-older-") as directory, Lan(nodes=3, clients=1) as lan:
         packages = {"older": older_package(arguments.commit, Path(directory)), "current": build_package()}
         os.environ["AFLOAT_PACKAGE"] = str(packages["older"])
-        system = Upgradable(lan, packages=dependencies(packages["current"]))
+        system = Upgradable(lan, packages=dependencies(packages["current"]), settings="ssl = off")
         try:
             system.start()
             rollout = Rollout(system, packages)
             rollout.change_all("current")
+            system.wait_for_channel_binding(system.wait_until_ok())
             rollout.change_all("older")
         except Exception:
             print(system.logs(), file=sys.stderr)

@@ -53,10 +53,16 @@ def test_no_client_hangs_and_pools_follow_the_roles(stage):
     system.wait_until_ok()
     wait_until(lambda: readers() == {first.name, third.name}, 20, "the new replicas", every=0.5)
 
+    sessions = [system.lan.client.start("psql", f"{reads} user=judge dbname=postgres", "-c", "select pg_sleep(300)", log="psql")
+                for _ in range(2)]
+    sleeping = "select count(*) from pg_stat_activity where wait_event = 'PgSleep' and usename = 'judge'"
+    wait_until(lambda: sum(int(system.sql(one, sleeping)) for one in (first, third)) >= 2, 20, "the readers' sessions", every=0.2)
+    assert all(one.poll() is None for one in sessions)
     for replica, left in ((first, third), (third, second)):
         system.sql(replica, "select pg_wal_replay_pause()")
         system.write(50_000)
         wait_until(lambda left=left: readers() == {left.name}, 20, f"reads without {replica.name}", every=0.5)
+    wait_until(lambda: all(one.poll() is not None for one in sessions), 40, "the end of the stale replicas' sessions")
     for replica in (first, third):
         system.sql(replica, "select pg_wal_replay_resume()")
     system.wait_until_ok()

@@ -8,6 +8,7 @@ Clients send requests and write all the time. The exit status is 0 only if:
 
 - no request fails;
 - the leader changes only as planned, no acknowledged write is lost, and no replica gets a new copy;
+- the upgraded replicas require TLS with channel binding;
 - commits wait no longer than in a planned move before the upgrade;
 - a move, a drain, `reload --all` and `dns move` work while versions are mixed, and the DNS name moves only then;
 - the zone's servers stay registered and in their pool;
@@ -160,6 +161,7 @@ def prove(cluster: AllFeatures, packages: dict[str, Path]) -> list[str]:
     rollout = Rollout(cluster, packages)
     rollout.measure_planned_moves()
     rollout.change_members("current")
+    cluster.wait_for_channel_binding(rollout.judge.leader)
     rollout.change_remote_site("current")
     rollout.change_servers("current")
     rollout.change_servers("older")

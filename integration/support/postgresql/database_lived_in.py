@@ -49,6 +49,7 @@ SETTINGS = """
 wal_level = logical
 archive_mode = on
 archive_command = 'pgbackrest --stanza=db archive-push %p'
+listen_addresses = '*'
 password_encryption = md5
 default_transaction_isolation = serializable
 max_prepared_transactions = 10

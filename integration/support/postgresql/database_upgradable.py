@@ -64,6 +64,12 @@ class Upgradable(Afloat):
         found: Machine = wait_until(successor, timeout, f"a successor of {former.name}", every=0.2)
         return found
 
+    def wait_for_channel_binding(self, leader: Machine) -> None:
+        """Until each replica's stream requires TLS with channel binding."""
+        is_bound = "select conninfo ~ 'channel_binding=require' from pg_stat_wal_receiver where status = 'streaming'"
+        wait_until(lambda: all(self.sql(one, is_bound, check=False) == "t" for one in self.others(leader)), 30,
+                   "channel binding on every stream", every=0.5)
+
     def numbers(self, machine: Machine) -> list[int]:
         """The rows of the judge's table there."""
         return [int(row) for row in self.sql(machine, "select number from judged order by 1", check=False).split()]
