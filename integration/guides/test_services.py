@@ -19,13 +19,12 @@ PROGRAM = 'daemon off; pid /run/{name}.pid; events {{}} http {{ server {{ listen
 def test_the_guide_for_services(world, guide):
     n1, n2, n3 = world.tutorial_cluster()
     client = world.client
-    guide.instead = {"UNIT": "nfs-server", "db": "nfs", "lan": "vm"}
+    guide.instead = {"db": "nfs", "lan": "vm"}
     for member in (n1, n2, n3):
         for name, port in (("nfs-server", 2049), ("queue", 5672)):
             member.path(f"/etc/systemd/system/{name}.service").write_text(UNIT.format(name=name))
             member.path(f"/root/{name}.conf").write_text(PROGRAM.format(name=name, port=port))
         pki.replace(member.path("/opt/queue/hook"), guide.block("#!/bin/sh").encode(), 0o755)
-        guide.run("systemctl disable", member)
 
     def wait_for_nfs(*names):
         return wait_until(lambda: (name := fetch(client, "http://192.0.2.102:2049/")) in names and name, 60, f"nfs on {names}", 0.2)

@@ -16,7 +16,7 @@ License: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT
 Requires: ca-certificates, libcurl.so.4()(64bit), libexpat.so.1()(64bit), libldns.so.3()(64bit)
 Requires(post,preun,postun): systemd
 # libcurl-minimal has no SMTP, which alerts by mail need. Fedora and RHEL give the complete library this further name.
-Recommends: libcurl-full, logrotate, nftables
+Recommends: libcurl-full, logrotate, nftables, util-linux
 
 %description
 Afloat keeps services available: one agent per server, in place of keepalived,
