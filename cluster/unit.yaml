@@ -1,7 +1,7 @@
 # systemd units that run on one node at a time: an NFS server with a VIP, and a scheduler without one.
 # See docs/guides/services.md.
-# Shared storage needs its own reservation against a second writer. Only Afloat may start these units, so turn them off at boot:
-# run `systemctl disable nfs-server scheduler`, and mark the file system noauto in /etc/fstab.
+# Shared storage needs its own reservation against a second writer. Mark the file system noauto in /etc/fstab, so that a boot does
+# not wait for it.
 
 cluster:
   name: zone-a
