@@ -226,13 +226,13 @@ package struct Candidacy: Hashable, Sendable {
   }
 
   /// A synchronous replica has been compared with the registered leader, and no replica has more.
+  /// A restored replica counts too, or the restore of that one disk would need an operator.
   private func isConfirmed(_ leader: CopyReport, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
     if faults.contains(.trustsRebootedLeader) { return true }
     return isWhole(leader, record, faults)
       && record.commitRule.copies.contains { node in
         // A paused replica reports no position, but it compares the data before it streams.
-        leader.role == .leader && copies[node]?.isStreaming == true
-          || position(of: node).flatMap(record.reach) != nil && !wasRestored(node, record, faults)
+        leader.role == .leader && copies[node]?.isStreaming == true || position(of: node).flatMap(record.reach) != nil
       }
   }
 
