@@ -63,8 +63,8 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var forwardedClient: String?
   /// The only forwarded headers that are accepted from trusted peers, in lower case; nil: all.
   package var forwardedKeep: [String]?
-  /// Without `forwardedKeep`: the forwarded headers that are removed even from trusted peers' requests, in lower case.
-  package var forwardedDropped: [String] = []
+  /// The file has no `keep`, so `forwardedKeep` is its default.
+  package var isKeepImplied: Bool = false
   /// X-Real-IP is accepted from untrusted peers too.
   package var acceptsRealIP: Bool = false
   package var compress: CompressionConfiguration?

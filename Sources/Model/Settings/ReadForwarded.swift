@@ -1,16 +1,14 @@
 // `forwarded:` of a listener – which peers may describe their clients, and by which headers.
 
-import Control
+package import Control
 import Primitives
 import Templates
 
 extension Reader {
   private static let maximumKeptHeaders = 16
   private static let realIP: String = "x-real-ip"
-  /// Many proxies pass these on from their visitors, and applications believe them.
-  private static let forgeableHeaders: [String] = [
-    realIP, "x-forwarded-host", "client-cert", "client-cert-chain", "forwarded",
-  ]
+  /// Proxies write these themselves. Many pass all others on from their visitors, and applications believe them.
+  private static let usualHeaders: Set<String> = ["x-forwarded-for", "x-forwarded-proto"]
 
   func readForwarded(_ field: Field, into listener: inout ListenerConfiguration) -> Fields? {
     let shape = "{trust: [198.51.100.0/24], style: x-forwarded}"
@@ -57,7 +55,9 @@ extension Reader {
       references.impliedClients.insert(listener.name)
     }
     if [.forwarded, .both].contains(listener.forwardedStyle) { read.insert("forwarded") }
-    if fields?["keep"] == nil { listener.forwardedDropped = Self.forgeableHeaders.filter { !read.contains($0) } }
+    guard fields?["keep"] == nil else { return }
+    listener.forwardedKeep = Self.usualHeaders.union(read.filter(HTTPWords.needsTrust)).sorted()
+    listener.isKeepImplied = true
   }
 
   /// Nil for `all`.
@@ -69,7 +69,7 @@ extension Reader {
     }
     return items.compactMap { item in
       guard let name = headerName(item, example: "X-Forwarded-For") else { return nil }
-      if !HTTPWords.needsTrust(name), name != Self.realIP {
+      if !HTTPWords.needsTrust(name) {
         add(
           item.position, "\(item.path): \(item.text ?? name) is not a forwarded header",
           "write all, [], or names such as X-Forwarded-For, X-Forwarded-Proto, X-Real-IP, Forwarded and Client-Cert")
@@ -93,6 +93,8 @@ extension Reader {
 }
 
 extension ListenerConfiguration {
+  package mutating func keepAllForwarded() { (forwardedKeep, isKeepImplied) = (nil, false) }
+
   /// The request headers that its routes and pools read, in lower case.
   fileprivate func readHeaders(_ all: [PoolConfiguration]) -> Set<String> {
     var names: [String] = forwardedClient.map { [$0] } ?? []

@@ -290,7 +290,7 @@ enum HTTPWords {
 
   /// Whether only trusted proxies may send this header. `name` is in lower case.
   static func needsTrust(_ name: String) -> Bool {
-    name.hasPrefix("x-forwarded-") || ["forwarded", "client-cert", "client-cert-chain"].contains(name)
+    name.hasPrefix("x-forwarded-") || ["forwarded", "x-real-ip", "client-cert", "client-cert-chain"].contains(name)
   }
 
   /// Printable ASCII, with spaces and tabs only inside.

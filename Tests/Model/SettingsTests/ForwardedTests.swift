@@ -5,8 +5,6 @@ import Settings
 import Testing
 
 @Suite struct ForwardedTests {
-  private static let forgeable = ["x-real-ip", "x-forwarded-host", "client-cert", "client-cert-chain", "forwarded"]
-
   private func load(_ forwarded: String, _ routes: String = "{pool: app}", list: String = "") throws -> Configuration {
     let text = """
       listeners: {web: {bind: ["*:80"], routes: [\(routes)], pool: app, forwarded: {\(forwarded)}}}
@@ -26,7 +24,7 @@ import Testing
   {
     let listener = try load(keys, list: list).listeners[0]
     #expect(listener.forwardedClient == (names ? "x-forwarded-for" : nil))
-    #expect(listener.forwardedDropped.isEmpty == (!names && !keys.contains("none")))
+    #expect((listener.forwardedKeep == nil) == (!names && !keys.contains("none")))
   }
 
   @Test(arguments: [
@@ -55,15 +53,16 @@ import Testing
   }
 
   @Test(arguments: [
-    ("", "{pool: app}", []), (", style: both", "{pool: app}", ["forwarded"]), (", keep: all", "{pool: app}", forgeable),
+    ("", "{pool: app}", []), (", style: both", "{pool: app}", ["forwarded"]),
     (", client: {header: X-Real-IP}", "{pool: app}", ["x-real-ip"]),
     ("", "{match: {header: {X-Forwarded-Host: a}}, pool: app}", ["x-forwarded-host"]),
     ("", "{pool: app, headers: {request: {set: {A: {template: '{header.Client-Cert}'}}}}}", ["client-cert"]),
   ]) func `a header that visitors can forge passes only if it is kept or read`(
     _ keys: String, _ route: String, _ kept: [String]
   ) throws {
-    let dropped = try load("trust: 192.0.2.5/32" + keys, route).listeners[0].forwardedDropped
-    #expect(dropped == Self.forgeable.filter { !kept.contains($0) })
+    let listener = try load("trust: 192.0.2.5/32" + keys, route).listeners[0]
+    #expect(listener.forwardedKeep == (kept + ["x-forwarded-for", "x-forwarded-proto"]).sorted())
+    #expect(try load("trust: 192.0.2.5/32, keep: all", route).listeners[0].forwardedKeep == nil)
   }
 
   @Test func `a limit by X-Real-IP keeps that header`() throws {

@@ -80,7 +80,7 @@ def test_the_applications_cookie_keeps_its_client_and_reaches_it_unchanged(lone)
 
 @pytest.mark.parametrize("listener, fields, port", [
     ("", "X-Forwarded-Port: 1\r\n", "80"), ("forwarded: {port: no}", "", ""),
-    ("forwarded: {trust: [192.0.2.0/24]}", "X-Forwarded-Port: 443\r\n", "443"),
+    ("forwarded: {trust: [192.0.2.0/24], keep: X-Forwarded-Port}", "X-Forwarded-Port: 443\r\n", "443"),
     ("forwarded: {trust: [192.0.2.0/24]}", "X-Forwarded-Proto: https\r\n", "")])
 def test_servers_learn_the_port(lone, listener, fields, port):
     assert seen(lone(mirror, listener=listener), fields)[2] == port

@@ -220,7 +220,7 @@ def listener(
             {"address": item.split("/")[0], "length": int(item.split("/")[1])} for item in trust
         ],
         "forwardedStyle": style, "forwardedTrustFiles": [], "forwardedVia": True, "forwardedUnderscores": False,
-        "forwardedDropped": [], "acceptsRealIP": False,
+        "isKeepImplied": False, "acceptsRealIP": False,
         "errorPages": [], "keepalive": span(60), "http2": "tls",
         "timeouts": {
             "requestHead": span(head), "idle": span(idle), "clientBody": span(body), "tunnel": span(tunnel),

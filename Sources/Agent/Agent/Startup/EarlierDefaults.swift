@@ -24,7 +24,7 @@ struct EarlierDefaults {
   /// Restores the earlier defaults if the configuration with this digest has them, and returns a warning for each.
   func restore(in listeners: inout [ListenerConfiguration], digest: UInt64) -> [String] {
     let places: [Int] = listeners.indices.filter {
-      !listeners[$0].forwardedDropped.isEmpty || listeners[$0].proxySenders.contains(where: \.isDefault)
+      listeners[$0].isKeepImplied || listeners[$0].proxySenders.contains(where: \.isDefault)
     }
     guard !places.isEmpty, case let accepted = accepted, let last = accepted.last,
       case let earlier = Set(accepted).subtracting((try? file.read().value) ?? []),
@@ -39,9 +39,10 @@ struct EarlierDefaults {
           "\(subject) a PROXY header from every peer, as before the upgrade "
             + "(once all members are upgraded, list the senders in each bind's proxy_from)")
       }
-      if !exchange(&listeners[place].forwardedDropped, with: []).isEmpty {
+      if listeners[place].isKeepImplied {
+        listeners[place].keepAllForwarded()
         warnings.append(
-          "\(subject) X-Forwarded-Host, X-Real-IP and Client-Cert from visitors behind its proxies, as before the upgrade "
+          "\(subject) every forwarded header from visitors behind its proxies, as before the upgrade "
             + "(list the headers that the proxies write in forwarded.keep, such as [X-Forwarded-For, X-Forwarded-Proto])"
         )
       }

@@ -14,7 +14,7 @@ extension Lint {
       let proxies: [AddressPrefix] = listener.forwardedTrust + networks(listener.forwardedTrustFiles)
       guard proxies.allSatisfy({ $0.length > Self.lengthOfEverybody }) else {
         configuration.listeners[index].forwardedClient = nil
-        configuration.listeners[index].forwardedDropped = []
+        if listener.isKeepImplied { configuration.listeners[index].keepAllForwarded() }
         continue
       }
       for route in listener.routes {

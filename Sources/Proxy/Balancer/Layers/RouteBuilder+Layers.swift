@@ -20,7 +20,7 @@ extension RouteBuilder {
   func layers(of listener: ListenerConfiguration) throws(BalancerFault) -> UnsafePointer<ListenerLayers>? {
     let auths = listener.routes.compactMap(\.auth)
     let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
-    let dropped: [String] = listener.forwardedKeep == nil ? listener.forwardedDropped : Self.forwardedHeaders
+    let dropped: [String] = listener.forwardedKeep == nil ? [] : Self.forwardedHeaders
     let readsForwarded = listener.forwardedClient != nil || !dropped.isEmpty
     let cache = listener.routes.first { $0.cache != nil }.flatMap { self.cache(of: $0, in: listener, requestLines: []) }
     // Where no route reads the path or the host, all spellings take the same route.
