@@ -65,7 +65,7 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var forwardedKeep: [String]?
   /// The file has no `keep`, so `forwardedKeep` is its default.
   package var isKeepImplied: Bool = false
-  /// X-Real-IP is accepted from untrusted peers too.
+  /// X-Real-IP is accepted from untrusted peers too. Only `EarlierDefaults` sets this.
   package var acceptsRealIP: Bool = false
   package var compress: CompressionConfiguration?
   /// Single statuses come before classes.

@@ -43,9 +43,8 @@ extension Reader {
     _ references: inout References
   ) {
     var read: Set<String> = listener.readHeaders(pools)
-    if read.contains(Self.realIP) {
-      listener.acceptsRealIP = !listener.trustsProxies
-      if listener.forwardedKeep?.contains(Self.realIP) == false { listener.forwardedKeep?.append(Self.realIP) }
+    if read.contains(Self.realIP), listener.forwardedKeep?.contains(Self.realIP) == false {
+      listener.forwardedKeep?.append(Self.realIP)
     }
     guard listener.trustsProxies, listener.forwardedTrust.allSatisfy({ $0.length > Lint.lengthOfEverybody }) else {
       return
@@ -96,7 +95,7 @@ extension ListenerConfiguration {
   package mutating func keepAllForwarded() { (forwardedKeep, isKeepImplied) = (nil, false) }
 
   /// The request headers that its routes and pools read, in lower case.
-  fileprivate func readHeaders(_ all: [PoolConfiguration]) -> Set<String> {
+  package func readHeaders(_ all: [PoolConfiguration]) -> Set<String> {
     var names: [String] = forwardedClient.map { [$0] } ?? []
     for route in routes {
       names += [route.match, route.exception].flatMap { $0.fields + $0.fieldPatterns }.map(\.name)

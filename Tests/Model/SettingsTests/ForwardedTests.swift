@@ -65,10 +65,10 @@ import Testing
     #expect(try load("trust: 192.0.2.5/32, keep: all", route).listeners[0].forwardedKeep == nil)
   }
 
-  @Test func `a limit by X-Real-IP keeps that header`() throws {
+  @Test func `a limit by X-Real-IP keeps that header only from trusted proxies`() throws {
     let route = "{pool: app, rate_limit: {requests: 1, every: 1s, per: header X-Real-IP}}"
-    #expect(try load("via: no", route).listeners[0].acceptsRealIP)
-    #expect(try !load("via: no").listeners[0].acceptsRealIP)
+    let untrusting = try load("via: no", route)
+    #expect(!untrusting.listeners[0].acceptsRealIP && untrusting.warnings.contains { $0.contains("forwarded.trust") })
     #expect(try load("trust: 192.0.2.5/32, keep: []", route).listeners[0].forwardedKeep == ["x-real-ip"])
   }
 }

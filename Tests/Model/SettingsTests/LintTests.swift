@@ -255,7 +255,7 @@ import Testing
       "header: {X-Key: 'file:api.key'}", #"header: {X-Key: '{{ env "KEY" }}'}"#, "header: {X-Key: $S3}",
     ])
   func chosenByTheClient(_ match: String) throws {
-    let words = match.contains("X-Real-IP") ? "write `source`" : "stays literal text"
+    let words = match.contains("X-Real-IP") ? "forwarded.trust" : "stays literal text"
     expectOne(try file("match: {not: {\(match)}}, \(Self.deny)"), words, isVoid: true)
     expectOne(try file("match: {\(match)}, \(Self.deny)"), words, isVoid: true)
     expectOne(try file("match: {\(match)}, pool: app", Self.deny), words, isVoid: true)
@@ -286,6 +286,16 @@ import Testing
     expectOne(try office("X-Forwarded-For", "trust: [0.0.0.0/0]"), "write `source`", isVoid: true)
     expectOne(try office("X-Real-IP", "trust: [198.51.100.0/24]"), "write `source`", isVoid: false)
     #expect(try office("X-Real-IP", "trust: [198.51.100.0/24], client: {header: X-Real-IP}").warnings == [])
+  }
+
+  @Test func `a rule on a CDN's header is void if clients can bypass the CDN`() throws {
+    let rule = "match: {not: {header: {CF-Connecting-IP: 192.0.2.7}}}, \(Self.deny)"
+    let (gate, cdn) = ("match: {not: {peer: 198.51.100.0/24}}, \(Self.deny)", "pool: app, forwarded: {trust: 198.51.100.0/24")
+    expectOne(try file(rule), "write `source`", isVoid: true)
+    expectOne(try file(rule, listener: cdn + "}"), "write `source`", isVoid: true)
+    expectOne(try file(gate, rule), "write `source`", isVoid: false)
+    expectOne(try file(rule, listener: "pool: app, forwarded: {trust: 0.0.0.0/0}"), "write `source`", isVoid: false)
+    #expect(try file(rule, listener: cdn + ", client: {header: CF-Connecting-IP}}").warnings == [])
   }
 
   @Test func aRuleIsNotVoidUnlessSomebodySurelyGetsPast() throws {
@@ -323,8 +333,6 @@ import Testing
     }
     #expect(try file(office + "pool: app, log: no").warnings == [])
     #expect(try file("match: {not: {source: 192.0.2.0/24}}, \(Self.deny)", office + "pool: app").warnings == [])
-    let byHeader = "match: {not: {header: {CF-Connecting-IP: 192.0.2.7}}}, \(Self.deny)"
-    expectOne(try file(byHeader), "write `source`", isVoid: false)
     expectOne(try file("auth: {forward: {pool: app, path: /, copy: ^X-Auth-}}, pool: app"), "each name", isVoid: true)
   }
 

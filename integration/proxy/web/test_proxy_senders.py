@@ -20,6 +20,7 @@ listeners:
     bind: [{address: "*:82-83", proxy_protocol: yes, proxy_from: 203.0.113.0/24}, {address: "*:84", proxy_protocol: yes}]
     pool: app
   proxied: {bind: ["*:85"], pool: app, forwarded: {trust: [192.0.2.0/24]}}
+  limited: {bind: ["*:86"], routes: [{pool: app, rate_limit: {requests: 100, per: header X-Real-IP}}]}
 pools:
   app: {servers: {s1: $b1:8080}, check: none}
 """
@@ -65,20 +66,22 @@ def test_each_bind_admits_its_own_senders_and_doctor_names_those_that_a_file_wou
 def test_an_upgraded_node_keeps_its_earlier_defaults_until_the_file_sets_the_keys(lone):
     def is_open():
         host = json.loads(get(lone.connect(85), "/", "X-Forwarded-Host: other.example.net\r\n")[1])["x-forwarded-host"]
-        return bool(connect(lone, OUTSIDER, 80)), host == "other.example.net"
+        claims = json.loads(get(lone.connect(86), "/", "X-Real-IP: 198.51.100.7\r\n")[1])
+        return {bool(connect(lone, OUTSIDER, 80)), host == "other.example.net", "x-real-ip" in claims}
 
     lone.agent.stop()
     Path(lone.agent.directory, "state/present-defaults.json").unlink()
     lone.start(CONFIGURATION).reload(CONFIGURATION + "# edited\n")
     lone.agent.stop()
     status = lone.start(CONFIGURATION + "# edited\n").agent.afloat("status").stdout
-    assert is_open() == (True, True) and "each bind's proxy_from" in status and "forwarded.keep" in status
+    assert is_open() == {True} and "each bind's proxy_from" in status and "forwarded.keep" in status
     explicit = CONFIGURATION.replace("yes}", "yes, proxy_from: 192.0.2.0/24}").replace("/24]}", "/24], keep: []}")
+    explicit = explicit.replace('["*:86"],', '["*:86"], forwarded: {trust: 203.0.113.0/24, keep: []},')
     lone.reload(explicit)
-    assert is_open() == (False, False)
-    assert lone.agent.afloat("config", "rollback").returncode == 0 and is_open() == (True, True)
+    assert is_open() == {False}
+    assert lone.agent.afloat("config", "rollback").returncode == 0 and is_open() == {True}
     lone.reload(explicit)
     lone.reload(CONFIGURATION + "# a new file\n")
     found = is_open()
     with invariant():
-        assert found == (False, False)
+        assert found == {False}

@@ -1,10 +1,12 @@
-// Up to release 0.3.0, a bind took a PROXY header from every peer, and all headers of a trusted proxy passed. No node can see whether
-// its site depends on that. So the configurations of that time and their successors keep these defaults until they set the keys.
+// Up to release 0.3.0, a bind took a PROXY header from every peer, and X-Real-IP and all headers of a trusted proxy passed. No node
+// can see whether its site depends on that. So the configurations of that time and their successors keep these defaults until they
+// set the keys.
 
 internal import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Settings
 
 struct EarlierDefaults {
   /// The digests of the accepted configurations with the present defaults. Release 0.3.0 lists none, also after a downgrade.
@@ -22,9 +24,12 @@ struct EarlierDefaults {
   }
 
   /// Restores the earlier defaults if the configuration with this digest has them, and returns a warning for each.
-  func restore(in listeners: inout [ListenerConfiguration], digest: UInt64) -> [String] {
+  func restore(in listeners: inout [ListenerConfiguration], pools: [PoolConfiguration], digest: UInt64) -> [String] {
+    let readingRealIP: [Int] = listeners.indices.filter {
+      listeners[$0].mode == .http && !listeners[$0].trustsProxies && listeners[$0].readHeaders(pools).contains("x-real-ip")
+    }
     let places: [Int] = listeners.indices.filter {
-      listeners[$0].isKeepImplied || listeners[$0].proxySenders.contains(where: \.isDefault)
+      listeners[$0].isKeepImplied || listeners[$0].proxySenders.contains(where: \.isDefault) || readingRealIP.contains($0)
     }
     guard !places.isEmpty, case let accepted = accepted, let last = accepted.last,
       case let earlier = Set(accepted).subtracting((try? file.read().value) ?? []),
@@ -38,6 +43,10 @@ struct EarlierDefaults {
         warnings.append(
           "\(subject) a PROXY header from every peer, as before the upgrade "
             + "(once all members are upgraded, list the senders in each bind's proxy_from)")
+      }
+      if readingRealIP.contains(place) {
+        listeners[place].acceptsRealIP = true
+        warnings.append("\(subject) X-Real-IP from every client, as before the upgrade (list your proxies in forwarded.trust)")
       }
       if listeners[place].isKeepImplied {
         listeners[place].keepAllForwarded()

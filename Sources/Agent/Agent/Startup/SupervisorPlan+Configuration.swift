@@ -26,7 +26,7 @@ extension SupervisorPlan {
       }
       settings.threads = min(settings.threads, AgentProgram.maximumSockets / max(1, binds))
       earlier = EarlierDefaults(stateDirectory: directories.state).restore(
-        in: &settings.listeners, digest: configuration.digest)
+        in: &settings.listeners, pools: configuration.pools, digest: configuration.digest)
       for place in settings.listeners.indices where !settings.listeners[place].proxySenders.isEmpty {
         settings.listeners[place].addDefaultSenders(
           NetlinkConnection.ownNetworks().sorted { $0.key < $1.key }.flatMap(\.value))

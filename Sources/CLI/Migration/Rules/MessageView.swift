@@ -25,7 +25,7 @@ struct MessageView {
   /// Routes see a request's header as the client sent it, and only if servers get it.
   func shows(header name: String) -> Bool {
     name.isToken && !name.contains("_") && !name.hasPrefix("proxy-") && !altered.contains(.header(name))
-      && !(hidesForwarded && HeaderEdit.isForwarded(name))
+      && !(hidesForwarded && (HeaderEdit.isForwarded(name) || name == "x-real-ip"))
   }
 }
 

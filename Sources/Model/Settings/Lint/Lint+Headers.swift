@@ -4,7 +4,7 @@ import Control
 import Primitives
 
 extension Lint {
-  /// A CDN overwrites its header, and a firewall may admit only that CDN.
+  /// A CDN overwrites its header, so only clients that bypass the CDN can forge it.
   private static let addressHeadersOfCDNs = ["cf-connecting-ip", "true-client-ip", "fastly-client-ip", "x-client-ip"]
   private static let addressHeaders = ["x-real-ip", "x-forwarded-for"] + addressHeadersOfCDNs
   /// A whole value that names a file or a variable, as in Afloat's other keys, Caddy, Traefik or a shell.
@@ -53,8 +53,12 @@ extension Lint {
         if hasProxies, name != "x-forwarded-for", listener.forwardedClient == name { continue }
         let found = Misreading.missing(
           field.name, "can be written by the client", "write `source`, and set forwarded.client behind a proxy")
-        let isSure =
-          !hasProxies && !match.testsSource && !match.testsPeer && !Self.addressHeadersOfCDNs.contains(name)
+        // A /0 in `trust` says that a firewall admits only the CDN.
+        let isGated: Bool =
+          listener.trustsProxies && !hasProxies
+          || listener.routes.contains { $0.protects && $0.match.isEmpty && $0.exception.testsPeer }
+        let isShielded: Bool = Self.addressHeadersOfCDNs.contains(name) ? isGated : hasProxies
+        let isSure = !isShielded && !match.testsSource && !match.testsPeer
         all.append((key, found.with(isSure ? .matchesOthers : .harmless)))
       }
     }
@@ -100,7 +104,9 @@ extension Lint {
     } else {
       return nil
     }
-    return .missing(name, "is removed from every request before it is read", remedy)
+    let found: Misreading = .missing(name, "is removed from every request before it is read", remedy)
+    // An upgraded node still takes this header from every client.
+    return lower == "x-real-ip" && !listener.trustsProxies ? found.with(.matchesOthers) : found
   }
 
   // MARK: Values
