@@ -38,7 +38,6 @@ extension Reader {
           fields,
           [
             "redirect", "respond", "static", "headers", "rewrite", "rate_limit", "auth", "compress", "cache", "log",
-            "exempt",
           ])
       }
       let name = routeName(fields["name"], default: "\(listener.name)/\(index)", &references)

@@ -290,7 +290,9 @@ import Testing
 
   @Test func `a rule on a CDN's header is void if clients can bypass the CDN`() throws {
     let rule = "match: {not: {header: {CF-Connecting-IP: 192.0.2.7}}}, \(Self.deny)"
-    let (gate, cdn) = ("match: {not: {peer: 198.51.100.0/24}}, \(Self.deny)", "pool: app, forwarded: {trust: 198.51.100.0/24")
+    let (gate, cdn) = (
+      "match: {not: {peer: 198.51.100.0/24}}, \(Self.deny)", "pool: app, forwarded: {trust: 198.51.100.0/24"
+    )
     expectOne(try file(rule), "write `source`", isVoid: true)
     expectOne(try file(rule, listener: cdn + "}"), "write `source`", isVoid: true)
     expectOne(try file(gate, rule), "write `source`", isVoid: false)
@@ -328,10 +330,14 @@ import Testing
   @Test func allowListsThatAdmitEverybodyAreNamed() throws {
     let office = "match: {path_prefix: /admin, source: 192.0.2.0/24}, "
     for action in ["pool: app", Self.basic] {
-      expectOne(try file(office + action, "match: {path: /b}, \(Self.deny)"), "refuses nobody", isVoid: false)
+      expectOne(try file(office + action, "match: {path: /b}, \(Self.deny)"), "refuses nobody", isVoid: true)
+      #expect(try file(office + action + ", exempt: yes").warnings == [])
       #expect(try file(office + action, "match: {path_prefix: /admin}, \(Self.deny)").warnings == [])
     }
     #expect(try file(office + "pool: app, log: no").warnings == [])
+    let (listed, tcp) = ("match: {source: 192.0.2.0/24}, pool: app", "mode: tcp, pool: app")
+    expectOne(try file(listed, listener: tcp), "remove that `pool`", isVoid: true)
+    #expect(try file(listed + ", exempt: yes", listener: tcp).warnings == [])
     #expect(try file("match: {not: {source: 192.0.2.0/24}}, \(Self.deny)", office + "pool: app").warnings == [])
     expectOne(try file("auth: {forward: {pool: app, path: /, copy: ^X-Auth-}}, pool: app"), "each name", isVoid: true)
   }
@@ -358,7 +364,7 @@ import Testing
   }
 
   @Test(
-    "an open route that takes some requests of a later access rule is named, unless it is marked",
+    "an open route that takes some requests of a later access rule makes it void, unless it is marked",
     arguments: [
       ("host: a.example", "path_prefix: /admin", true), ("path_regex: '[.]php$'", "path_prefix: /admin", true),
       ("path_prefix: /api", "source: 203.0.113.0/24", true), ("path: /a", "not: {source: 192.0.2.0/24}", true),
@@ -370,14 +376,14 @@ import Testing
   func bypass(_ routes: (open: String, rule: String, isNamed: Bool), _ action: String) throws {
     let (open, rule) = ("match: {\(routes.open)}, pool: app", "match: {\(routes.rule)}, \(action)")
     let configuration = try file(open, rule)
-    #expect(configuration.warnings == configuration.advice && configuration.advice.isEmpty != routes.isNamed)
-    if routes.isNamed { expectOne(configuration, "bypass the later access rule web/1", isVoid: false) }
+    #expect(configuration.warnings.isEmpty != routes.isNamed)
+    if routes.isNamed { expectOne(configuration, "bypass the later access rule web/1", isVoid: true) }
     #expect(try file(open + ", exempt: yes", rule).warnings == [])
   }
 
   @Test func aRouteWithinAProtectedPathMayHaveForgottenItsPassword() throws {
     let rule = "match: {path_prefix: /admin}, \(Self.basic)"
-    expectOne(try file("match: {path: /admin/export}, pool: app, compress: no", rule), "bypass", isVoid: false)
+    expectOne(try file("match: {path: /admin/export}, pool: app, compress: no", rule), "bypass", isVoid: true)
     let own = "match: {host: a.example, path_prefix: /admin}, \(Self.deny)"
     #expect(try file(own, "match: {host: a.example}, pool: app", rule).warnings == [])
   }

@@ -52,7 +52,8 @@ def test_a_removed_user_stays_removed(members):
 def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
     cluster = members(count=1)
     write_users(cluster, "ann")
-    text = cluster.text.replace("pool: app}", "routes: [{match: {path_prefix: /doc}, static: {root: /usr/share}}, {pool: app}]}")
+    text = cluster.text.replace("pool: app}", "routes: [{match: {path_prefix: /doc}, static: {root: /usr/share}, exempt: yes}, "
+                                              "{pool: app}]}")
     void = text.replace("routes: [", "routes: [{match: {path: /admin/*}, auth: {basic: file:users}, pool: app}, ")
     assert "an access rule is void" in refused(cluster.apply(void, "--watch", "0"))
     # The second run changes nothing, and must still warn.

@@ -23,11 +23,11 @@ listeners:
     pool: app
     limits: {streams: 400}
     routes:
-      - {match: {host: shop.example.org}, pool: app}
+      - {match: {host: shop.example.org}, pool: app, exempt: yes}
       - {match: {path_regex: ["^/Reports/[0-9]+$$", "^/a[.]php$$"]}, auth: {basic: "file:$dir/users"}, pool: app}
-      - {match: {path_prefix: /tools/public}, pool: app}
-      - {match: {host: staff.example.org, path_regex: ["^/w/.*[.]css$$", "^/w/i[.]php/s/"]}, pool: app}
-      - {match: {path_prefix: /w/theme.php}, pool: app}
+      - {match: {path_prefix: /tools/public}, pool: app, exempt: yes}
+      - {match: {host: staff.example.org, path_regex: ["^/w/.*[.]css$$", "^/w/i[.]php/s/"]}, pool: app, exempt: yes}
+      - {match: {path_prefix: /w/theme.php}, pool: app, exempt: yes}
       - {match: {path_regex: "^/v/.*$$", not: {path_regex: "[.]css$$"}}, respond: {status: 403}}
       - {match: {path_prefix: /admin}, auth: {basic: "file:$dir/users", realm: Staff}, pool: app,
          headers: {request: {set: {X-User: {template: "{user}"}}}}}

@@ -20,10 +20,10 @@ listeners:
   web:
     bind: ["*:80"]
     routes:
-      - {match: {path: /gzip}, pool: page, compress: {with: [gzip]}}
-      - {match: {path: /br}, pool: page, compress: {with: [br]}}
-      - {match: {path: /zstd}, pool: page, compress: {with: [zstd]}}
-      - {match: {path_prefix: /oauth2}, pool: sso}
+      - {match: {path: /gzip}, pool: page, compress: {with: [gzip]}, exempt: yes}
+      - {match: {path: /br}, pool: page, compress: {with: [br]}, exempt: yes}
+      - {match: {path: /zstd}, pool: page, compress: {with: [zstd]}, exempt: yes}
+      - {match: {path_prefix: /oauth2}, pool: sso, exempt: yes}
       - {pool: app, auth: {forward: {pool: sso, path: /, copy: [X-Auth-Request-User]}}}
 pools:
   app: {servers: {s1: $b1:8080}, check: none}

@@ -24,6 +24,12 @@ struct RouteTable {
       return (later.action["auth"] != nil || refuses && later.match != Match())
         && Match(required: compared).and(later.match) != nil
     }
+
+    /// Whether `afloat check` may take this route for an allow-list whose other clients reach the listener's pool all the same.
+    func refusesNobody(beside pool: YAML?) -> Bool {
+      pool != nil && action["pool"] == pool && action.entries.allSatisfy { $0.key.isOne(of: "pool auth") }
+        && match.required.contains { [.source, .peer, .certificate].contains($0.subject) }
+    }
   }
 
   /// In an action: the path pattern whose groups it uses. This moves into the route's match.
@@ -49,7 +55,8 @@ struct RouteTable {
       pool = routes.removeLast().action["pool"]
     }
     // The order has the effect of HAProxy's rules, so each exemption is intended.
-    for place in routes.indices where routes[(place + 1)...].contains(where: routes[place].bypasses) {
+    for place in routes.indices
+    where routes[place].refusesNobody(beside: pool) || routes[(place + 1)...].contains(where: routes[place].bypasses) {
       routes[place].action["exempt"] = "yes"
     }
     let items = routes.flatMap { route in

@@ -21,9 +21,11 @@ extension Lint {
       subject = route.conditions.joined(separator: "\n")
       reviewConditions(at: place, of: listener)
       reviewOrder(at: place, of: listener)
-      reviewNetworks(at: place, of: listener)
+      reviewIPv6(at: place, of: listener)
+      if !references.exemptRoutes.contains(route.name) { reviewFallThrough(at: place, of: listener) }
       reviewValues(of: route, in: listener)
     }
+    reviewExemptions(of: listener, references)
     let used = Set(listener.pools)
     for pool in pools where used.contains(pool.name) {
       guard case .hash(.header(let name)) = pool.balance else { continue }

@@ -1,24 +1,27 @@
 // Names open routes that take some requests of a later access rule. A mistake in the order looks like an intended exemption, so
-// the author marks the latter with `exempt`.
+// the rule counts as void unless the author marks the route with `exempt`.
 
 import Control
 
 extension Lint {
-  /// `exempt` has the names of the marked routes.
-  func unmarkedExemptions(of listener: ListenerConfiguration, exempt: Set<String>) -> [String] {
+  mutating func reviewExemptions(of listener: ListenerConfiguration, _ references: References) {
     let coverage: MatchCoverage = MatchCoverage(probe: probe)
     let routes: [RouteConfiguration] = listener.routes
-    return routes.enumerated().compactMap { place, route -> String? in
-      guard route.servesContent, route.auth == nil, !exempt.contains(route.name) else { return nil }
+    for (place, route) in routes.enumerated()
+    where route.servesContent && route.auth == nil && !references.exemptRoutes.contains(route.name) {
       let rule: RouteConfiguration? = routes[(place + 1)...].first { rule in
         guard rule.protects, !hiddenRoutes.contains(rule.name), let shared = coverage.overlap(of: route, with: rule)
         else { return false }
         return !Self.isEvident(route, before: rule, coverage)
           && !routes[..<place].contains { coverage.takesAll($0, of: shared, except: rule.exception) }
       }
-      guard let rule, !coverage.isExhausted else { return nil }
-      return "route \(route.name) can let requests bypass the later access rule \(rule.name) "
-        + "(move \(rule.name) above it, or add `exempt: yes` to \(route.name) if that is intended)"
+      guard let rule, !coverage.isExhausted else { continue }
+      position = references.routePositions[route.name] ?? position
+      subject = (route.conditions + ["before"] + rule.conditions).joined(separator: "\n")
+      add(
+        "route \(route.name) can let requests bypass the later access rule \(rule.name) "
+          + "(move \(rule.name) above it, or add `exempt: yes` to \(route.name) if that is intended)",
+        exposing: listener)
     }
   }
 

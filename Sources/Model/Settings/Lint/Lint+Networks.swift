@@ -4,12 +4,7 @@ import Control
 import Primitives
 
 extension Lint {
-  mutating func reviewNetworks(at place: Int, of listener: ListenerConfiguration) {
-    reviewIPv6(at: place, of: listener)
-    reviewFallThrough(at: place, of: listener)
-  }
-
-  private mutating func reviewIPv6(at place: Int, of listener: ListenerConfiguration) {
+  mutating func reviewIPv6(at place: Int, of listener: ListenerConfiguration) {
     let route: RouteConfiguration = listener.routes[place]
     guard route.match.sources.contains(where: { $0.length == 0 }), guardsContent(at: place, of: listener),
       listener.forwardedClient != nil || listener.bind.contains(where: { $0.address.family == .v6 })
@@ -23,8 +18,8 @@ extension Lint {
     add("route \(route.name): match.source 0.0.0.0/0 misses all IPv6 clients (add \"::/0\")", exposing: listener)
   }
 
-  /// Only a warning, because the route may exist for its statistics, or ask only these clients for a password.
-  private mutating func reviewFallThrough(at place: Int, of listener: ListenerConfiguration) {
+  /// Not for a route with `exempt`, which may exist for its statistics, or ask only these clients for a password.
+  mutating func reviewFallThrough(at place: Int, of listener: ListenerConfiguration) {
     let route: RouteConfiguration = listener.routes[place]
     var anyClient: Match = route.match
     (anyClient.sources, anyClient.peers, anyClient.clientCertificate) = ([], [], nil)
@@ -35,8 +30,10 @@ extension Lint {
       !listener.routes[..<place].contains(where: { $0.protects && coverage.covers($0.match, anyClient) }),
       !listener.routes[(place + 1)...].contains(where: { coverage.mayOverlap(route.match, $0.match) })
     else { return }
+    let remedy: String =
+      listener.mode == .tcp ? "remove that `pool`" : "add a route below it that responds to them with 403"
     add(
       "route \(route.name) refuses nobody: other clients reach the same pool by the listener's `pool` "
-        + "(for an allow-list, add a route below it that responds to them with 403)")
+        + "(for an allow-list, \(remedy); otherwise add `exempt: yes` to \(route.name))", exposing: listener)
   }
 }

@@ -45,11 +45,6 @@ struct Lint {
     lint.reviewNameService(configuration)
     if let log = configuration.log.access { lint.review(log) }
     lint.report(to: &configuration)
-    let unmarked: [String] = configuration.listeners.flatMap {
-      lint.unmarkedExemptions(of: $0, exempt: references.exemptRoutes)
-    }
-    configuration.advice = Array(unmarked.prefix(maximumFindingCount))
-    configuration.warnings += configuration.advice
   }
 
   /// For the usable address lists, once all are loaded.
