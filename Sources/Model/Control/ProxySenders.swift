@@ -4,7 +4,9 @@ package import Primitives
 
 package struct ProxySenders: Codable, Equatable, Sendable {
   /// Indexes into the listener's `bind`.
-  package let binds: [Int]
+  package var binds: [Int]
+  /// Those of `binds` that Afloat has added as the IPv6 side of a `*`.
+  package var impliedBinds: [Int] = []
   package var networks: [AddressPrefix] = []
   /// The paths of address lists.
   package var files: [String] = []
@@ -17,6 +19,15 @@ package struct ProxySenders: Codable, Equatable, Sendable {
 extension ListenerConfiguration {
   /// Those of `bind`, by index, whose connections start with a PROXY header.
   package var proxyBinds: [Int] { proxySenders.flatMap(\.binds) }
+
+  /// Adds the IPv6 side of the bind at this place, which takes PROXY headers if that bind does.
+  package mutating func addImpliedBind(_ endpoint: Endpoint, beside place: Int) {
+    if let group: Int = proxySenders.firstIndex(where: { $0.binds.contains(place) }) {
+      proxySenders[group].binds.append(bind.count)
+      proxySenders[group].impliedBinds.append(bind.count)
+    }
+    bind.append(endpoint)
+  }
 
   /// Extends the binds that have no `proxy_from`.
   package mutating func addDefaultSenders(_ networks: [AddressPrefix]) {

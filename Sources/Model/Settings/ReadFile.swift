@@ -128,9 +128,9 @@ extension Reader {
   func addIPv6(to listeners: inout [ListenerConfiguration]) {
     var bound = Set(listeners.flatMap(\.bind))
     for index in listeners.indices {
-      for endpoint in listeners[index].bind where endpoint.address == .anyV4 {
+      for (place, endpoint) in listeners[index].bind.enumerated() where endpoint.address == .anyV4 {
         let both = Endpoint(address: .anyV6, port: endpoint.port)
-        if bound.insert(both).inserted { listeners[index].bind.append(both) }
+        if bound.insert(both).inserted { listeners[index].addImpliedBind(both, beside: place) }
       }
     }
   }

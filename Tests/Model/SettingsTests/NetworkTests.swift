@@ -106,4 +106,12 @@ private func file(_ cluster: String, members: String, vip: String = "192.0.2.100
     let without = try parse(file("interface: eth0", members: "n1: 192.0.2.11") + balancer)
     #expect(without.listeners[0].bind.map(\.description) == ["0.0.0.0:80", "[::]:443", "0.0.0.0:443"])
   }
+
+  @Test func `the IPv6 side of a bind takes PROXY headers from the same senders`() throws {
+    let binds = "['*:81', {address: '*:80', proxy_protocol: yes, proxy_from: '2001:db8:1::/48'}]"
+    let balancer = "\nlisteners: {web: {bind: \(binds), routes: [{respond: {}}]}}"
+    let web = try parse(file("interface: eth0", members: "n1: 192.0.2.11", vip: "2001:db8::100/64") + balancer)
+      .listeners[0]
+    #expect(web.proxySenders.map { $0.binds.map { web.bind[$0].description } } == [["0.0.0.0:80", "[::]:80"]])
+  }
 }

@@ -213,7 +213,8 @@ def listener(
         "name": name, "mode": mode, "bind": [endpoint(item) for item in bind], "pool": pool, "limits": limits,
         "routes": list(routes),
         "proxySenders": [
-            {"binds": [bind], "networks": [{"address": "127.0.0.0", "length": 8}], "files": [], "isDefault": False}
+            {"binds": [bind], "impliedBinds": [], "networks": [{"address": "127.0.0.0", "length": 8}], "files": [],
+             "isDefault": False}
             for bind in proxy_binds
         ],
         "forwardedTrust": [

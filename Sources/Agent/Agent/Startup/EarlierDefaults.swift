@@ -26,10 +26,12 @@ struct EarlierDefaults {
   /// Restores the earlier defaults if the configuration with this digest has them, and returns a warning for each.
   func restore(in listeners: inout [ListenerConfiguration], pools: [PoolConfiguration], digest: UInt64) -> [String] {
     let readingRealIP: [Int] = listeners.indices.filter {
-      listeners[$0].mode == .http && !listeners[$0].trustsProxies && listeners[$0].readHeaders(pools).contains("x-real-ip")
+      listeners[$0].mode == .http && !listeners[$0].trustsProxies
+        && listeners[$0].readHeaders(pools).contains("x-real-ip")
     }
     let places: [Int] = listeners.indices.filter {
-      listeners[$0].isKeepImplied || listeners[$0].proxySenders.contains(where: \.isDefault) || readingRealIP.contains($0)
+      listeners[$0].isKeepImplied || listeners[$0].proxySenders.contains(where: \.isDefault)
+        || readingRealIP.contains($0)
     }
     guard !places.isEmpty, case let accepted = accepted, let last = accepted.last,
       case let earlier = Set(accepted).subtracting((try? file.read().value) ?? []),
@@ -44,9 +46,17 @@ struct EarlierDefaults {
           "\(subject) a PROXY header from every peer, as before the upgrade "
             + "(once all members are upgraded, list the senders in each bind's proxy_from)")
       }
+      for (group, senders) in listeners[place].proxySenders.enumerated()
+      where senders.isDefault && !senders.impliedBinds.isEmpty {
+        listeners[place].proxySenders[group].binds.removeAll(where: senders.impliedBinds.contains)
+        warnings.append(
+          "\(subject) IPv6 connections without a PROXY header at \(listeners[place].bind[senders.impliedBinds[0]]), as before the "
+            + "upgrade (to keep that beside proxy_from, add this address to `bind`)")
+      }
       if readingRealIP.contains(place) {
         listeners[place].acceptsRealIP = true
-        warnings.append("\(subject) X-Real-IP from every client, as before the upgrade (list your proxies in forwarded.trust)")
+        warnings.append(
+          "\(subject) X-Real-IP from every client, as before the upgrade (list your proxies in forwarded.trust)")
       }
       if listeners[place].isKeepImplied {
         listeners[place].keepAllForwarded()
