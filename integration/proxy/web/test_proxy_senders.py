@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 import pytest
-from lab import invariant
+from lab import invariant, wait_until
 from proxy.web.servers import application
 from support.proxy.peers import Wire
 from support.proxy.tls_peers import get
@@ -56,6 +56,8 @@ def test_each_bind_admits_its_own_senders_and_doctor_names_those_that_a_file_wou
     found = open_ports(lone, lone.lan.client.address), open_ports(lone, OUTSIDER)
     with invariant():
         assert found == ([80, 81, 84], [81, 82, 83])
+    warning = f"port 82 has closed a connection from {lone.lan.client.address},"
+    wait_until(lambda: warning in str(lone.agent.query("status")["conditions"]), 10, "the warning about the first closed sender")
     text = Path(lone.agent.configuration).read_text()
     assert OUTSIDER not in lone.agent.afloat("check", lone.agent.configuration).stdout
     lone.agent.write(text.replace(", proxy_from: 203.0.113.0/24", ""))

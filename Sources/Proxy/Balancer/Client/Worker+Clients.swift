@@ -97,6 +97,9 @@ extension Worker {
     let all = snapshot.listeners[Int(client.pointee.listener)].proxySenders
     client.pointee.phase = .proxyHeader
     guard senders < all.count, all[senders].contains(where: { $0.contains(client.pointee.address) }) else {
+      let count: Int = max(0, StreamSocket.receive(client.pointee.stream.descriptor, scratch, 6))
+      shared.unlistedSenders.note(
+        client.pointee.address, port: client.pointee.localPort, first: .init(start: scratch, count: count), now: now)
       return dropRefused(index, client, .refused)
     }
     readClient(index, client)

@@ -419,7 +419,7 @@ struct Housekeeper: ~Copyable {
 
   private mutating func allWarnings(_ now: Instant) -> [String] {
     let lost = logLosses.warning(dropped: plane.accessLog.figures.dropped, now: now)
-    let recent = [plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now)].compactMap { $0 }
+    let recent = [plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now), plane.shared.unlistedSenders.warning(now: now)].compactMap { $0 }
     let failing = Array(ejections.last.warnings.values.sorted().prefix(4))
     return [warnings, names.warnings, recent, plane.unknownClientWarnings, failing, registry.warnings(now: now)]
       .flatMap(\.self)

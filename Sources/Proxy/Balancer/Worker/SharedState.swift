@@ -188,6 +188,7 @@ struct SharedState: @unchecked Sendable {
   /// By worker; each is used by its worker alone.
   let compressors: [Compressor]
   let nameFailures = NameFailures()
+  let unlistedSenders: UnlistedSenders = UnlistedSenders()
   let cache: SharedCache = SharedCache()
   let sources = SourceTable()
   let rates = RateTable(seed: (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max)))
