@@ -148,6 +148,13 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     if case .respond(400..<500, _, _) = action { true } else { auth != nil || action == .locked }
   }
 
+  package var servesContent: Bool {
+    switch action {
+    case .pool, .files: true
+    case .redirect, .respond: false
+    }
+  }
+
   /// False if it is called by its place, which changes when a route comes or goes before it.
   package var hasOwnName: Bool { !name.utf8.contains(UInt8(ascii: "/")) }
 

@@ -37,6 +37,9 @@ listeners:
       - {match: {path_prefix: /doc}, static: {root: $dir}}
       - {match: {path_prefix: /listed, source: OFFICE/32}, pool: app}
       - {match: {path_prefix: /listed}, respond: {status: 403}}
+      - {match: {path_prefix: /portal, not: {source: OFFICE/32}}, redirect: {to: /sign-in, status: 302}}
+      - {match: {path_prefix: /wiki, source: OFFICE/32}, pool: app}
+      - {match: {path_prefix: /wiki}, redirect: {to: /sign-in, status: 302}}
       - {match: {path_prefix: /inside, not: {source: OFFICE/32}}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path_prefix: /staff}, auth: {basic: "file:$dir/users"}, pool: app}
     pool: app
@@ -116,12 +119,12 @@ def test_all_spellings_share_a_rate_limit(site):
         assert statuses == [200, 200, 200, 429, 429, 200]
 
 
-@pytest.mark.parametrize("path", ["/doc/report.txt", "/listed/a", "/inside/a"])
+@pytest.mark.parametrize("path", ["/doc/report.txt", "/listed/a", "/inside/a", "/portal/a", "/wiki/a"])
 def test_varnish_keeps_no_response_behind_an_allow_list(site, path):
     assert fetch(site.lan.client, site.backend.address, VARNISH, path)[0].status == 200
     status = fetch(site.lan.nodes[0], site.backend.address, VARNISH, path)[0].status
     with invariant():
-        assert status in (401, 403)
+        assert status in (302, 401, 403)
 
 
 @pytest.mark.parametrize("path, fields", [("/open", ""), ("/listed/logo", "X-Reply: Cache-Control: max-age=60, Public\r\n")])

@@ -3,13 +3,6 @@
 import Control
 
 extension RouteConfiguration {
-  var servesContent: Bool {
-    switch action {
-    case .pool, .files: true
-    case .redirect, .respond: false
-    }
-  }
-
   /// Whether both lead to one pool, or to directories of which one contains the other.
   func sharesContent(with other: RouteConfiguration) -> Bool {
     guard case .files(let root, _) = action, case .files(let otherRoot, _) = other.action else {

@@ -7,9 +7,9 @@ internal import Routing
 
 /// The part that a route plays in an allow-list.
 enum AllowList {
-  /// An access rule with the clients under `not`.
+  /// An access rule, a redirect or a fixed response with the clients under `not`.
   case refusesOthers
-  /// The route serves the clients, and a later access rule may take the others.
+  /// The route serves the clients, and a later route may turn the others away.
   case servesListed
   /// The same on a listener that has only 404 for the others.
   case servesOnlyListed
@@ -17,12 +17,13 @@ enum AllowList {
 
 extension ListenerConfiguration {
   func allowList(of route: RouteConfiguration) -> AllowList? {
-    let clients: RouteConfiguration.Match = route.protects ? route.exception : route.match
+    let refuses: Bool = route.protects || !route.servesContent && !route.exception.isEmpty
+    let clients: RouteConfiguration.Match = refuses ? route.exception : route.match
     let hasAddresses: Bool = !clients.sourceFiles.isEmpty || clients.sources.contains { $0.length > 0 }
     // A rule that admits the connection itself to a whole site admits a CDN with all its visitors, or has no cache in front.
     let namesVisitors: Bool = hasAddresses && (forwardedClient != nil || !proxyBinds.isEmpty)
     guard namesVisitors || route.testsPath && (hasAddresses || clients.clientCertificate != nil) else { return nil }
-    if route.protects { return .refusesOthers }
+    if refuses { return .refusesOthers }
     let hasDefault: Bool = !pool.isEmpty || routes.contains { $0.match.isEmpty && $0.exception.isEmpty }
     return hasDefault ? .servesListed : .servesOnlyListed
   }
@@ -41,7 +42,8 @@ extension Worker {
       if place > own, routes[place].allowList == nil,
         routes[place].match.verdict(on: request, patternMatcher) != .differs
       {
-        if routes[place].protects || !routes[place].match.looksAtClient { return routes[place].protects }
+        if routes[place].protects { return true }
+        if !routes[place].match.looksAtClient { return routes[place].isTerminal }
       }
       let isLaterRule: Bool = place > own && routes[place].protects && routes[place].match.exceptions.isEmpty
       guard routes[place].allowList == .refusesOthers || isLaterRule else { continue }
