@@ -48,7 +48,8 @@ listeners:
     routes:
       - {match: {path: /index.php}, pool: app, exempt: yes}
       - {match: {path_regex: "[.]php$$"}, respond: {status: 403}}
-      - {match: {path_regex: "^/[A-Z]"}, respond: {status: 404}}
+      - {match: {path_regex: ["^/[A-Z]", "^/old/Notes"]}, respond: {status: 404}}
+      - {match: {path_regex: "^/orders/[A-Z]+", not: {source: 198.51.100.0/24}}, respond: {status: 403}}
     pool: app
   gate: {bind: ["*:83"], routes: [{match: {not: {source: OFFICE/32}}, respond: {status: 403}}], pool: app}
 pools:
@@ -105,7 +106,8 @@ def test_other_paths_keep_their_spellings(site):
 
 
 @pytest.mark.parametrize("path, status", [
-    ("/index.php/apps", 200), ("/abc", 200), ("/Abc", 404), ("/iNDEX.php/apps", 400), ("/other.php/apps", 400), ("/index.php/a.php", 403)])
+    ("/index.php/apps", 200), ("/abc", 200), ("/Abc", 404), ("/iNDEX.php/apps", 400), ("/other.php/apps", 400), ("/index.php/a.php", 403),
+    ("/old/NOTES", 400), ("/orders/AB", 403), ("/orders/ab", 400), ("/oRDERS/AB", 400), ("/orders/12", 200)])
 def test_a_front_controller_and_a_rule_against_capitals_keep_their_meaning(site, path, status):
     head, _ = fetch(site.lan.client, site.address, 84, path)
     with invariant():

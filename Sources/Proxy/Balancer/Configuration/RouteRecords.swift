@@ -164,7 +164,7 @@ struct RouteBuilder {
 
   /// The cheap ones first.
   func conditions(
-    _ match: RouteConfiguration.Match, _ route: String, ignoresCase: Bool = false
+    _ match: RouteConfiguration.Match, _ route: String, ignoresCase: (_ pathPattern: String) -> Bool = { _ in false }
   ) throws(BalancerFault) -> UnsafeBufferPointer<RouteCondition> {
     var conditions: [RouteCondition] = []
     if !match.methods.isEmpty { conditions.append(.method(texts(match.methods))) }
@@ -198,7 +198,9 @@ struct RouteBuilder {
     return memory.keep(conditions)
   }
 
-  func compiled(_ texts: [String], _ route: String, captures: Bool = false, ignoresCase: Bool = false)
+  func compiled(
+    _ texts: [String], _ route: String, captures: Bool = false, ignoresCase: (String) -> Bool = { _ in false }
+  )
     throws(BalancerFault) -> UnsafeBufferPointer<Pattern>
   {
     var patterns: [Pattern] = []
@@ -206,7 +208,7 @@ struct RouteBuilder {
       do throws(PatternFault) {
         // Otherwise "%0A" would lead a path past `^/admin/.*$`.
         patterns.append(
-          memory.pattern(try Pattern(text, captures: captures, ignoresCase: ignoresCase, dotMatchesAll: true)))
+          memory.pattern(try Pattern(text, captures: captures, ignoresCase: ignoresCase(text), dotMatchesAll: true)))
       } catch {
         throw BalancerFault("route \(route): \(text) is not a valid regular expression: \(error.message)")
       }

@@ -37,12 +37,10 @@ extension RouteBuilder {
     // A client's own credentials claim no identity, and other routes may need them.
     reserved.remove("authorization")
     for route in listener.routes where protects || limits {
-      // Without its case, a rule against capitals would refuse every path.
-      let namesCapitals = route.auth == nil && route.match.pathPatterns.contains(where: \.hasCapitalsAlone)
       matches.append(
         RouteMatch(
-          conditions: try conditions(route.match.lenient, route.name, ignoresCase: !namesCapitals),
-          exceptions: try conditions(route.exception.lenient, route.name, ignoresCase: true)))
+          conditions: try conditions(route.match.lenient, route.name) { !route.mayOpposeCapitals(by: $0) },
+          exceptions: try conditions(route.exception.lenient, route.name) { _ in true }))
     }
     let proxy: IPAddress? =
       listener.forwardedTrust.first?.address ?? listener.forwardedTrustFiles.first.flatMap { lists[$0]?.first }
@@ -177,11 +175,12 @@ extension ListenerConfiguration {
   var compresses: Bool { ([compress] + routes.map(\.compress)).contains { $0?.with.isEmpty == false } }
 }
 
-extension String {
-  /// Whether this pattern has the range of capitals, but not that of small letters.
-  fileprivate var hasCapitalsAlone: Bool {
-    func has(_ range: String) -> Bool { utf8.indices.contains { utf8[$0...].starts(with: range.utf8) } }
-    return has("A-Z") && !has("a-z")
+extension RouteConfiguration {
+  /// Without its case, a rule against capitals would refuse every path. A rule that admits some clients to named paths is none.
+  fileprivate func mayOpposeCapitals(by pattern: String) -> Bool {
+    func has(_ range: String) -> Bool { pattern.utf8.indices.contains { pattern.utf8[$0...].starts(with: range.utf8) } }
+    let admitsSome: Bool = exception.testsSource || exception.testsPeer || exception.clientCertificate != nil
+    return auth == nil && has("A-Z") && !has("a-z") && !(admitsSome && pattern.utf8.contains { $0 &- 97 < 26 })
   }
 }
 
