@@ -4,8 +4,8 @@ package import HTTP1
 
 extension CacheRule {
   package enum Verdict {
-    /// `coding` is the response's Content-Encoding, or empty. See `CacheDirectives.largestAge`.
-    case store(coding: Text, largestAge: Int64?)
+    /// `coding` and `type` are the response's Content-Encoding and Content-Type, or empty. See `CacheDirectives.largestAge`.
+    case store(coding: Text, type: Text, largestAge: Int64?)
     case renew
     /// An earlier copy stays.
     case skip(Skip)
@@ -38,7 +38,7 @@ extension CacheRule {
     default: return .skip(.status(status))
     }
     var skip: Skip? = framing == .untilClose ? .endsByClose : nil
-    var coding: Text = Text("")
+    var (coding, type): (Text, Text) = (Text(""), Text(""))
     var (general, forCDN): (CacheDirectives, CacheDirectives) = (CacheDirectives(), CacheDirectives())
     for field in fields {
       let name: Text = field.name
@@ -52,6 +52,7 @@ extension CacheRule {
         var value: Text = field.value
         skip = .setsCookie(value.contains(UInt8(ascii: "=")) ? value.take(upTo: "=") : Text("(unnamed)"))
       } else if NameList.equal(name, "content-type") {
+        if type.isEmpty { type = field.value }
         if Self.isStream(field.value) { skip = .stream }
       } else if NameList.equal(name, "content-encoding") {
         // No client lists "?", so a copy with several lines of codings is served to none.
@@ -69,7 +70,9 @@ extension CacheRule {
     }
     if skip == nil, !isAllPublic, !Self.callsPublic(fields, general, forCDN), !isWarm() { skip = .notPublic }
     let largestAge: Int64 = min(general.largestAge ?? .max, forCDN.largestAge ?? .max)
-    guard let skip else { return .store(coding: coding, largestAge: isForced || largestAge == .max ? nil : largestAge) }
+    guard let skip else {
+      return .store(coding: coding, type: type, largestAge: isForced || largestAge == .max ? nil : largestAge)
+    }
     return status == 301 || status == 308 ? .delete(skip) : .skip(skip)
   }
 

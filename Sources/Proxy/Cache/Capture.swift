@@ -32,7 +32,8 @@ package final class Capture {
     let statusLine: Text = Text(rebasing: head[...(head.firstIndex(of: 10) ?? 0)])
     (store, page, isWarming) = (claim.store, claim.page, claim.isWarming)
     label = Copy.Label(
-      variant: variant, client: claim.client, madeAt: now, firstAge: Copy.age(in: fields), largestAge: largestAge)
+      variant: variant, client: claim.client, accept: claim.accept, madeAt: now, firstAge: Copy.age(in: fields),
+      largestAge: largestAge)
     headByteCount = fields.reduce(statusLine.count) { $0 + (Copy.omits($1.name) ? 0 : $1.line.count) }
     let largest: Int = claim.store.largestByteCount
     largestByteCount = headByteCount + (length < 0 ? largest : min(largest, Int(length)))

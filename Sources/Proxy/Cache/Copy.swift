@@ -9,6 +9,8 @@ package final class Copy: Sendable {
     let variant: Variant
     /// See `PageRequest.client`.
     let client: UInt64
+    /// A hash of the request's Accept.
+    let accept: UInt64
     let madeAt: Instant
     /// In seconds: the age at `madeAt`, and `CacheDirectives.largestAge`.
     let firstAge: Int64

@@ -10,6 +10,8 @@ package final class CopyStore: Sendable {
     let store: CopyStore
     let page: Page
     let client: UInt64
+    /// See `Copy.Label.accept`.
+    let accept: UInt64
     let isWarming: Bool
   }
 
@@ -70,7 +72,7 @@ package final class CopyStore: Sendable {
 
   // MARK: Reading
 
-  /// The latest copy that suits a failed request. The copies of its own pool come first.
+  /// The latest copy that suits a failed request. The copies of its own pool come first, and then those of its preferred type.
   package func copy(for request: PageRequest, after failure: Failure, lifetime: TimeSpan, now: Instant) -> Copy? {
     withPage(request.key) { shard, page -> Copy? in
       guard let page else { return nil }
@@ -82,7 +84,10 @@ package final class CopyStore: Sendable {
         $0.madeAt > outdatedAt && now - $0.madeAt <= min(lifetime, $0.lifetime ?? lifetime)
           && $0.variant.hasValues(of: request.lines) && $0.variant.isAccepted(by: request.lines)
       }
-      guard let copy = suiting.last(where: { $0.variant.pool == request.pool }) ?? suiting.last else { return nil }
+      func rank(_ copy: Copy) -> (Int, Int) {
+        (copy.variant.pool == request.pool ? 0 : 1, copy.variant.rank(for: request.lines))
+      }
+      guard let copy = suiting.reversed().min(by: { rank($0) < rank($1) }) else { return nil }
       shard.use(page, for: request, now: now)
       if failure.isOutage { page.servedAt = now }
       return copy
@@ -114,7 +119,7 @@ package final class CopyStore: Sendable {
   // MARK: Writing
 
   /// Nil if the response need not be captured.
-  package func claim(_ request: PageRequest, coding: Text, now: Instant) -> Claim? {
+  package func claim(_ request: PageRequest, coding: Text, type: Text, now: Instant) -> Claim? {
     withPage(request.key) { shard, known -> Claim? in
       let ids: [UInt64] = known?.ids ?? [request.key.urlID, request.key.id]
       known?.failedAt = nil
@@ -130,12 +135,13 @@ package final class CopyStore: Sendable {
         page.claimCount > 0 && page.claimedAt > outdatedAt && now - page.claimedAt < Self.refreshInterval
       let isFresh: Bool = page.copies.contains {
         $0.madeAt > outdatedAt && $0.isFresh(at: now) && $0.variant.pool == request.pool && $0.variant.hasCoding(coding)
-          && $0.variant.hasValues(of: request.lines)
+          && $0.variant.hasType(type) && $0.variant.hasValues(of: request.lines)
       }
       if !request.isWarming && (isBusy || isFresh) { return nil }
       page.claimCount += 1
       page.claimedAt = now
-      return Claim(store: self, page: page, client: request.client, isWarming: request.isWarming)
+      let accept: UInt64 = SipHash.tag(Variant.accept(in: request.lines), key: seed)
+      return Claim(store: self, page: page, client: request.client, accept: accept, isWarming: request.isWarming)
     }
   }
 
@@ -171,14 +177,16 @@ package final class CopyStore: Sendable {
   private func renewed(_ copy: Copy, head: Text, _ rule: CacheRule, _ now: Instant) -> Copy? {
     // The body stays the same, and has been called public.
     guard head.count <= Self.largestHeadByteCount,
-      case .store(_, let largestAge) = rule.judge(status: 200, framing: .counted, HeadFields(head), isWarm: true),
+      case .store(_, _, let largestAge) = rule.judge(status: 200, framing: .counted, HeadFields(head), isWarm: true),
       let block = makeBlock(capacity: head.count, overhead: Capture.overhead)
     else { return nil }
     block.append(Text(rebasing: head.dropLast(2)))
     let age: Int64 = Copy.age(in: HeadFields(head))
     return copy.renewed(
       head: block,
-      Copy.Label(variant: copy.variant, client: copy.label.client, madeAt: now, firstAge: age, largestAge: largestAge))
+      Copy.Label(
+        variant: copy.variant, client: copy.label.client, accept: copy.label.accept, madeAt: now, firstAge: age,
+        largestAge: largestAge))
   }
 
   /// Whether the request may have got content that was deleted meanwhile.

@@ -126,9 +126,10 @@ struct Shard {
 
   /// False if the page has a later response, which a faster client has fetched meanwhile.
   mutating func add(_ copy: Copy, to page: Page) -> Bool {
-    // Another Vary outdates all variants of that pool.
+    // Another Vary outdates all variants of that pool. Another type for the same Accept shows that the page has changed.
     func competes(_ other: Copy) -> Bool {
       other.variant == copy.variant
+        || other.label.accept == copy.label.accept && other.variant.differsOnlyInType(from: copy.variant)
         || other.variant.pool == copy.variant.pool && other.variant.names != copy.variant.names
     }
     if page.copies.contains(where: { competes($0) && $0.madeAt > copy.madeAt }) { return false }

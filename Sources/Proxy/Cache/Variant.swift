@@ -1,5 +1,6 @@
 // The requests that one copy of a page suits: those with the same values in the headers that Vary names. Accept-Encoding is not
-// compared, because its spellings are many. A client only has to accept the copy's coding.
+// compared, because its spellings are many. A client only has to accept the copy's coding. Many pages depend on
+// Accept without saying so in Vary, so each media type is a variant too.
 
 package import HTTP1
 
@@ -12,11 +13,15 @@ package struct Variant: Equatable, Sendable {
   private var values: [UInt8] = []
   /// In lower case; empty without Content-Encoding.
   let coding: [UInt8]
+  /// Content-Type without its parameters.
+  private let type: [UInt8]
 
   /// `request` holds the lines of `CacheRule.read`.
   package init(response: HeadFields, coding: Text, request: Text, pool: UInt64) {
     self.pool = pool
     self.coding = coding.map(NameList.lowercased)
+    var type: Text = response.first { NameList.equal($0.name, "content-type") }?.value ?? Text("")
+    self.type = Array(type.take(upTo: ";"))
     for field in response where NameList.equal(field.name, "vary") {
       var rest: Text = field.value
       while !rest.isEmpty {
@@ -30,7 +35,7 @@ package struct Variant: Equatable, Sendable {
     values = found
   }
 
-  var byteCount: Int { names.count + values.count + coding.count }
+  var byteCount: Int { names.count + values.count + coding.count + type.count }
 
   /// Whether this variant distinguishes all headers that the other one does.
   func covers(_ other: Variant) -> Bool {
@@ -48,6 +53,28 @@ package struct Variant: Equatable, Sendable {
   }
 
   func hasCoding(_ other: Text) -> Bool { coding.elementsEqual(other) { $0 == NameList.lowercased($1) } }
+
+  /// Every response asks, so this compares only the start of its Content-Type.
+  func hasType(_ other: Text) -> Bool { type.isEmpty ? other.isEmpty : other.starts(with: type) }
+
+  func differsOnlyInType(from other: Variant) -> Bool {
+    pool == other.pool && names == other.names && values == other.values && coding == other.coding
+  }
+
+  /// Lower is better: the place of the type in the request's Accept. Among the types that it does not name, HTML comes first.
+  func rank(for request: Text) -> Int {
+    var (rest, place): (Text, Int) = (Self.accept(in: request), 0)
+    while !rest.isEmpty {
+      var entry: Text = rest.take(upTo: ",")
+      if entry.take(upTo: ";").elementsEqual(type) { return place }
+      place += 1
+    }
+    return type.elementsEqual("text/html".utf8) ? place : place + 1
+  }
+
+  static func accept(in request: Text) -> Text {
+    HeadFields(lines: request)?.first { NameList.equal($0.name, "accept") }?.value ?? Text("")
+  }
 
   func isAccepted(by request: Text) -> Bool {
     if coding.isEmpty { return true }

@@ -79,14 +79,14 @@ private func judgeCopy(_ head: RequestHead, _ bytes: Bytes, _ area: UnsafeMutabl
   _ = rule.read(fields, origin: origin, key: &key, lines: &lines)
   _ = CacheKey(key.text).isCovered(host: host, target: head.path.text(of: bytes))
   guard
-    case .store(let coding, let largestAge) = rule.judge(
+    case .store(let coding, let type, let largestAge) = rule.judge(
       status: 200, framing: .counted, fields, isWarm: head.byteCount % 2 == 0)
   else { return }
   let request: Routing.Text = ByteRange(start: head.fieldsStart, end: head.byteCount - 2).text(of: bytes)
   let (store, now) = (CopyStore(seed: (1, 2)), Instant(nanoseconds: 1))
   store.setLimits(memory: 1 << 20, largest: 1 << 16)
   let page: PageRequest = PageRequest(key: CacheKey(key.text), lines: request, pool: 1, client: 1, began: now)
-  guard let claim = store.claim(page, coding: coding, now: now) else {
+  guard let claim = store.claim(page, coding: coding, type: type, now: now) else {
     return require(false, "an empty store refuses a page")
   }
   let whole: Routing.Text = ByteRange(start: head.start, end: head.byteCount).text(of: bytes)

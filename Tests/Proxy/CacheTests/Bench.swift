@@ -68,8 +68,8 @@ final class Bench {
         case .delete(let skip):
           _ = store.delete(request.page.key, isRefusal: status == 401 || status == 403, now: now)
           return skip.words
-        case .store(let coding, let largestAge):
-          guard let claim = store.claim(request.page, coding: coding, now: now) else { return nil }
+        case .store(let coding, let type, let largestAge):
+          guard let claim = store.claim(request.page, coding: coding, type: type, now: now) else { return nil }
           do throws(Capture.Failure) {
             let variant = Variant(response: HeadFields(text), coding: coding, request: request.page.lines, pool: pool)
             let length = isChunked ? -1 : Int64(body.utf8.count)

@@ -112,6 +112,19 @@ import Testing
     #expect(bench.body() == nil)
   }
 
+  @Test func `keeps each media type of a page that depends on Accept without Vary`() {
+    let bench = Bench()
+    let (browser, script) = (["Accept: text/html,application/xml;q=0.9,*/*;q=0.8"], ["Accept: application/json"])
+    bench.respond(to: script, with: ["Content-Type: application/json"], body: "data")
+    bench.respond(to: browser, with: ["Content-Type: text/html; charset=utf-8"], body: "page")
+    bench.awaitRefresh()
+    bench.respond(to: ["Accept: text/html, application/json"], with: ["Content-Type: application/json"], body: "more")
+    bench.respond(to: ["Accept: application/xml"], with: ["Content-Type: application/xml"], body: "feed")
+    #expect([browser, script, [], ["Accept: */*"]].map { bench.body(for: $0) } == ["page", "more", "page", "page"])
+    bench.respond(to: browser, with: ["Content-Type: application/pdf"], body: "changed")
+    #expect(bench.body(for: ["Accept: text/html"]) == "changed")
+  }
+
   @Test func `keeps eight variants, and drops them when Vary changes`() {
     let bench = Bench()
     for number in 0..<9 { bench.respond(to: ["Accept: \(number)"], with: ["Vary: Accept"]) }

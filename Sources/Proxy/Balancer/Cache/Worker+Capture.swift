@@ -153,8 +153,8 @@ extension Worker {
     case .delete(let skip):
       deleteCopies(of: request.key, client, status: status)
       noteSkip(skip, client)
-    case .store(let coding, let largestAge):
-      guard let claim = shared.cache.store.claim(request, coding: coding, now: now) else { return }
+    case .store(let coding, let type, let largestAge):
+      guard let claim = shared.cache.store.claim(request, coding: coding, type: type, now: now) else { return }
       do {
         layers.pointee.cache.capture = .passRetained(
           try Capture(
