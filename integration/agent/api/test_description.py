@@ -59,7 +59,7 @@ def test_a_preflight_changes_nothing_and_its_order_does(cluster):
     for route, body, place, value in orders:
         assert api.ok(f"/v1/{route}", {**body, "check": True})["steps"] or route == "drain"
         assert api.ask(f"/v1/{route}?check", body).status == 400
-        assert all(api.ask(f"/v1/{route}", {**body, typo: True}).status == 400 for typo in ("chek", "dryRun"))
+        assert all(api.ask(f"/v1/{route}", {**body, typo: True}).status == 400 for typo in ("chek", "dryRun", "simulate"))
         assert state() == expected
         api.ok(f"/v1/{route}", body)
         expected[place] = value

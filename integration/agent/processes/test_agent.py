@@ -83,6 +83,8 @@ def test_the_api_says_what_is_wrong_with_a_request(lone):
     assert status == 400 and 'the request must set `state` (drain, maint or ready) or `weight`' in answer["error"]
     status, answer = ask(lone, "POST", "/v1/server", '{"pool": "app", "server": "s9", "state": "drain"}')
     assert status == 404 and "s1, s2" in answer["error"]
+    status, answer = ask(lone, "POST", "/v1/server", '{"pool": "app", "server": "s1", "state": "drain", "dry_run": true}')
+    assert status == 400 and 'no field "dry_run"' in answer["error"]
     status, answer = ask(lone, "POST", "/v1/server", "x" * 70_000)
     assert status == 413
     status, answer = ask(lone, "POST", "/v1/move", '{"vip": "web", "to": "n2"}')

@@ -2,8 +2,9 @@
 
 internal import APIModel
 internal import AgentKit
+internal import FoundationEssentials
+internal import NIOCore
 internal import NIOHTTP1
-internal import Settings
 
 struct Route: Sendable {
   var method: HTTPMethod
@@ -47,10 +48,15 @@ final class RouteList: RouteTable {
   ) {
     let route = Route(method: .POST, path: endpoint.path, access: endpoint.access) { request, caller in
       let call = APICall(request, caller)
-      if let nothing = NoBody() as? Body { return try APIRoutes.json(await handler(nothing, call)) }
+      if let nothing = NoBody() as? Body, request.body.readableBytes == 0 {
+        return try APIRoutes.json(await handler(nothing, call))
+      }
       let order: Order<Body> = try APIRoutes.body(of: request)
-      if case .network = caller, let field = order.mistypedCheck {
-        throw Refusal(.invalid, "there is no field \"\(field)\", so nothing was done (did you mean \"check\"?)")
+      if let field = order.unknownField {
+        throw Refusal(
+          .invalid,
+          "\(endpoint.path) has no field \"\(field.prefix(64))\", so nothing was done "
+            + "(/openapi.json lists the fields; a dry run is \"check\": true)")
       }
       if order.needsPreflight {
         guard let preflight else {
@@ -71,23 +77,22 @@ extension APICall {
   }
 }
 
-/// Unknown fields are ignored, but an ignored `check` would carry out an order that was only meant as a question.
-private struct Order<Body: Decodable>: Decodable {
+/// An ignored field, such as `dry_run`, would have a command carried out in another way than its sender meant.
+private struct Order<Body: Codable>: Decodable {
   private struct Flag: Decodable { var check: Bool? }
   private struct Skipped: Decodable { init(from decoder: any Decoder) {} }
 
   let body: Body
   let needsPreflight: Bool
-  /// A field that was probably meant as `check`.
-  let mistypedCheck: String?
+  /// The first field with a value that the body has not taken.
+  let unknownField: String?
 
   init(from decoder: any Decoder) throws {
     let body = try Body(from: decoder)
     needsPreflight = try Flag(from: decoder).check == true && Mirror(reflecting: body).descendant("check") == nil
-    let fields = try [String: Skipped](from: decoder)
-    mistypedCheck = fields.keys.sorted().first { (field: String) -> Bool in
-      field != "check" && Spelling.nearest(to: field, among: ["check", "check_only", "dry_run", "preflight"]) != nil
-    }
+    let taken = try JSONDecoder().decode([String: Skipped?].self, from: JSONEncoder().encode(body))
+    unknownField = try [String: Skipped?](from: decoder).filter { $1 != nil && $0 != "check" && taken[$0] == nil }.keys
+      .min()
     self.body = body
   }
 }
