@@ -43,6 +43,11 @@ extension Reader {
     }
     guard dns.site == site else { return }
     guard dns.sites.count > 1 else { return dns.dynamic = dynamic }
+    if dynamic.lookup == nil, dns.update != nil {
+      remarks.append(
+        "the dynamic site \(site) takes no name over while no other site responds, because it cannot know its address then "
+          + "(set dns.dynamic.lookup to a program that prints it)")
+    }
     if dynamic.ports.isEmpty { dynamic.ports = listenerPorts(dns, configuration.listeners) }
     let limit = DNSConfiguration.Dynamic.maximumPortCount
     if !(1...limit).contains(dynamic.ports.count), problems.isEmpty {

@@ -79,8 +79,9 @@ def test_the_routers_own_port_does_not_pass_for_a_forward_and_a_wrong_lookup_is_
     lab.berlin.kill()
     assert home.agent.stop() == 0
     home.start()
-    wait_until(lambda: record(lab) != [lab.berlin.address], 30, "the failover", 0.05)
-    assert record(lab) == [home.address]
+    wait_for_status(home, "so it does not publish that address")
+    time.sleep(3)
+    assert record(lab) == [lab.berlin.address]
 
 
 def test_a_home_site_with_the_wrong_key_leaves_the_records_to_a_healthy_vps(homes):
@@ -156,8 +157,8 @@ def test_without_the_vps_an_address_is_reported_as_unconfirmed_until_a_program_l
     wait_until(lambda: record(lab), 30, "the first record", 0.1)
     resolvers = lab.resolvers("unbound")
     lab.berlin.kill()
-    wait_for_clients(lab, resolvers, home)
     warning = f"no other site confirms that home still has the address {home.address}"
+    wait_for_status(home, warning)
     assert home.agent.stop() == 0
     lab.reconnect()
     home.start()
@@ -176,6 +177,7 @@ def test_without_the_vps_an_address_is_reported_as_unconfirmed_until_a_program_l
     home.changes = {"dns": {"dynamic": {"lookup": str(program)}}}
     home.reload()
     wait_for_status(home, "must print one public IPv4 address")
+    assert record(lab) == [lab.berlin.address]
     reply.write_text(f"{home.address}\r\n")
     wait_for_clients(lab, resolvers, home)
     assert "no other site confirms" not in home.agent.afloat("status").stdout

@@ -91,12 +91,12 @@ package struct DynamicSiteSimulation {
     for _ in 0..<200 {
       run(for: .milliseconds(20))
       let isRight = home.state(homeTerms, now: now).address == outside.address
-      require(isRight || !home.mayPublish(hasLookup: hasLookup, homeTerms, now: now), "an old address is published")
+      require(isRight || !home.mayPublish(homeTerms, now: now), "an old address is published")
     }
     let last = outside.address
     fixed = nil
     run(for: .seconds(3))
-    require(home.mayPublish(hasLookup: hasLookup, homeTerms, now: now), "the survivor does not publish its address")
+    require(home.mayPublish(homeTerms, now: now) == hasLookup, "the survivor must publish only a looked-up address")
     changeAddress()
     run(for: .seconds(11))
     expect(hasLookup ? .lookedUp(outside.address) : .assumed(last))
@@ -156,7 +156,7 @@ package struct DynamicSiteSimulation {
       require(opened.contains(address), "the fixed site uses an address whose ports were never open")
       require(now - (lostAt[address] ?? now) <= Self.longestError, "the fixed site uses an old address")
     }
-    if home.mayPublish(hasLookup: hasLookup, homeTerms, now: now) {
+    if home.mayPublish(homeTerms, now: now) {
       require(!opened.isEmpty, "a site whose ports were never open publishes its address")
     }
     guard case .confirmed(let address) = home.state(homeTerms, now: now) else { return }

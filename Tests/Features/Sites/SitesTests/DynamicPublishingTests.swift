@@ -19,7 +19,7 @@ private struct Pair {
   init(stored: IPAddress? = nil) { own = OwnAddress(stored: stored, boot: 1, now: Instant(nanoseconds: 1)) }
 
   var state: OwnAddress.State { own.state(home, now: now) }
-  var published: IPAddress? { own.mayPublish(hasLookup: true, home, now: now) ? state.address : nil }
+  var published: IPAddress? { own.mayPublish(home, now: now) ? state.address : nil }
 
   mutating func talk(steps: Int = 80, isForwarded: Bool = true, isClosed: Bool = false) {
     let knock = PortKnock(port: 443, sourcePort: 50_000)
@@ -90,6 +90,18 @@ private struct Pair {
     }
   }
 
+  @Test func `an address that nothing confirms is not published`() {
+    var pair = Pair()
+    pair.talk()
+    pair.now = pair.now + .seconds(2)
+    pair.own.noteOnline(at: pair.now, pair.home)
+    pair.own.noteProbe(.down, began: pair.now)
+    pair.now = pair.now + .seconds(60)
+    #expect(pair.state == .assumed(real) && pair.published == nil)
+    pair.lookUp(real)
+    #expect(pair.published == real)
+  }
+
   @Test func `a site that was never confirmed writes nothing`() {
     var pair = Pair()
     pair.loseLink(lookup: real, .down)
@@ -132,7 +144,7 @@ private struct Pair {
 
   @Test func `a lookup that has contradicted a fixed site is ignored until it agrees`() {
     var pair = Pair()
-    for (printed, expected) in [(other, real), (real, other)] {
+    for (printed, expected) in [(other, nil), (real, other)] {
       pair.talk()
       pair.lookUp(printed)
       pair.talk()

@@ -17,7 +17,7 @@ package struct OwnAddress: Sendable {
     /// The last known address, which nothing confirms.
     case assumed(IPAddress)
 
-    /// The address that clients may get.
+    /// The best known address. See `mayPublish`.
     package var address: IPAddress? {
       switch self {
       case .confirmed(let address), .lookedUp(let address), .assumed(let address): address
@@ -203,14 +203,12 @@ package struct OwnAddress: Sendable {
     return (isProven || !challenges.isEmpty) && probe != nil && !isYielding
   }
 
-  /// A router that reconnects looks like a dead fixed site at first, and comes back with another address. So an assumed address
-  /// goes to the DNS host only if the fixed sites stay unreachable although the line works.
-  package func mayPublish(hasLookup: Bool, _ terms: SiteTerms, now: Instant) -> Bool {
+  /// An assumed address may belong to a stranger, who would get the visitors and could pass ACME's challenges.
+  package func mayPublish(_ terms: SiteTerms, now: Instant) -> Bool {
     guard mayWrite(isSplit: false, terms, now: now) else { return false }
     return switch state(terms, now: now) {
     case .confirmed, .lookedUp: true
-    case .assumed: now - (onlineAt ?? now) >= terms.deadAfter && (!hasLookup || hasLookedAlone(terms))
-    case .pending, .unproven, .missing, .unreachable: false
+    case .assumed, .pending, .unproven, .missing, .unreachable: false
     }
   }
 

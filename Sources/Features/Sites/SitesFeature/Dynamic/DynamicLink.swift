@@ -179,7 +179,7 @@ struct DynamicLink {
 
   /// False while the dynamic site must not send its own address to the DNS host.
   func mayPublish(_ plan: SitePlan, now: Instant) -> Bool {
-    own?.mayPublish(hasLookup: plan.dns.dynamic?.lookup != nil, plan.terms, now: now) ?? true
+    own?.mayPublish(plan.terms, now: now) ?? true
   }
 
   /// Nil if the address is no obstacle to serving.
@@ -242,7 +242,7 @@ struct DynamicLink {
     guard case .assumed(let address) = state else { return error ?? store.error }
     let remedy = plan.dns.dynamic?.lookup == nil ? "set dns.dynamic.lookup" : "dns.dynamic.lookup has not finished"
     return "no other site confirms that \(plan.dns.site) still has the address \(address), "
-      + "so its DNS answers may be wrong (\(error ?? remedy))"
+      + "so it does not publish that address (\(error ?? remedy))"
   }
 
   private static func words(_ verdict: PortVerdict, _ address: IPAddress) -> String? {
