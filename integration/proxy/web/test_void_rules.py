@@ -55,3 +55,26 @@ def test_a_reload_refuses_an_emptied_list_and_one_with_semicolons(fresh):
         done, found = fresh.agent.afloat("reload"), status(fresh, "/")
         with invariant():
             assert done.returncode != 0 and words in done.stderr and found == 403
+
+
+def test_a_restart_keeps_an_emptied_blocklist_until_a_forced_reload(fresh):
+    blocked, allowed = Path(fresh.folder, "blocked"), Path(fresh.folder, "allowed")
+    for file in blocked, allowed:
+        file.write_text(f"2001:db8::/32\n{fresh.lan.client.address}\n")
+    text = GOOD.replace("path_prefix: /admin}", """path: /a, source: "file:$dir/blocked"}, respond: {status: 403}},
+        {match: {path: /b, not: {source: "file:$dir/allowed"}}""")
+
+    def after_restart():
+        fresh.agent.stop()
+        fresh.start(text)
+        return status(fresh, "/a"), status(fresh, "/b"), status(fresh, "/")
+
+    fresh.start(text)
+    for file in blocked, allowed:
+        file.write_text("")
+    found = after_restart(), after_restart()
+    with invariant():
+        assert found == ((403, 403, 200),) * 2
+    assert f"{blocked} has changed" in str(fresh.agent.query("status")["conditions"])
+    assert fresh.agent.afloat("reload").returncode != 0 and fresh.agent.afloat("reload", "--force").returncode == 0
+    assert after_restart() == (200, 403, 200)

@@ -67,6 +67,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
       try ExemptPrograms(stateDirectory: directories.state).note(plan.programEnvironment.exempt)
       try history.keep(
         file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds, evenIfSame: evenIfSame)
+      try SavedBlocklists(stateDirectory: directories.state).save(board.configuration)
       return nil
     } catch {
       let words = "cannot save the accepted configuration for later rollbacks: \(error)"

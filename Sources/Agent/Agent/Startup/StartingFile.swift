@@ -44,14 +44,18 @@ struct StartingFile {
 
   private init(_ options: AgentOptions, text: FileContents?, isBare: Bool) throws {
     let path = options.configurationFile
-    contents = isBare ? nil : text ?? (try? ConfigurationFiles.read(path))
+    let file: FileContents? = isBare ? nil : text ?? (try? ConfigurationFiles.read(path))
+    contents = file
     func name(in configuration: Configuration) throws -> NodeName {
       try configuration.nodeName(
         option: options.node, hostname: Host.name, former: StoredName(in: options.stateDirectory).name)
     }
-    var loaded =
-      isBare
-      ? .ofBareServer : try ConfigurationFiles.load(path, text: contents, mayLackPages: true) { try? name(in: $0) }
+    func load(others: [String: FileContents]) throws -> LoadedConfiguration {
+      try ConfigurationFiles.load(path, text: file, others: others, mayLackPages: true) { try? name(in: $0) }
+    }
+    var loaded = isBare ? .ofBareServer : try load(others: [:])
+    let lists = SavedBlocklists(stateDirectory: options.stateDirectory).replacements(in: loaded.configuration)
+    if !lists.isEmpty { loaded = try load(others: lists) }
     node = try name(in: loaded.configuration)
     loaded.configuration.localize(for: node)
     loaded.configuration.bondSilence = Bond.longestSilence(of: loaded.configuration.cluster?.interfaces ?? [])
