@@ -135,7 +135,7 @@ package enum RiskKind: CaseIterable, Sendable {
     case .trustLost:
       Row(
         "Revoked clients are admitted again, or a restored certificate has expired.",
-        needsForce: [.apply, .applyWithoutTrial, .rollback])
+        needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .holderUnreachable:
       Row(
         "A holder's agent is unreachable, so the trial would see no clients.",

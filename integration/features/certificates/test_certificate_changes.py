@@ -5,9 +5,10 @@ import shutil
 import signal
 import subprocess
 from datetime import datetime, timedelta
+from pathlib import Path
 
 from features.certificates.certificate_site import MIDDLE, ROOT, WWW, client, configuration
-from lab import pki, wait_until
+from lab import invariant, pki, wait_until
 
 
 def test_a_bad_replacement_keeps_the_old_certificate_and_is_told_of(start, tmp_path):
@@ -93,6 +94,18 @@ def test_a_revocation_list_is_watched_and_survives_damage(start, tmp_path):
     pki.replace(revoked, ROOT.revocations(alice) + pki.authority("Late").revocations(end=timedelta(hours=-1)))
     site.wait_for_warning('the revocation list of "Late"')
     wait_until(lambda: not site.served(), 20, "a refusal for alice")
+    text = Path(site.agent.configuration).read_text()
+    site.agent.write(text.replace(f", client_crl: {revoked}", ""))
+    assert "has revoked" in site.agent.afloat("reload").stderr
+    site.agent.write(text)
+    pki.replace(revoked, ROOT.revocations(start=timedelta(days=-2)))
+    site.wait_for_warning("is older than the revocation list in use")
+    site.agent.stop()
+    site.agent.start()
+    wait_until(lambda: site.served(context=bob), 20, "an answer for bob")
+    found = site.served()
+    with invariant():
+        assert found is None
     pki.replace(revoked, b"")
     site.wait_for_warning("is empty")
     assert (site.served(), bool(site.served(context=bob))) == (None, True)

@@ -8,6 +8,16 @@ package struct TLSFileFacts: Sendable {
   package var revocations: [UInt: (issued: Int64, serials: Set<String>)] = [:]
 
   package init() {}
+
+  /// The revoked serial numbers that `next` admits again; nil stands for no `client_crl`. An authority may drop entries from a newer
+  /// list. If the file has no list of that authority, all its clients are refused.
+  package func readmitted(by next: TLSFileFacts?) -> [String] {
+    revocations.flatMap { issuer, list -> Set<String> in
+      guard let next else { return list.serials }
+      guard let other = next.revocations[issuer], other.issued <= list.issued else { return [] }
+      return list.serials.subtracting(other.serials)
+    }.sorted()
+  }
 }
 
 package protocol TLSFileReader: Sendable {

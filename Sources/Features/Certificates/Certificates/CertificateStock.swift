@@ -100,7 +100,7 @@ package struct CertificateStock: Sendable {
   /// judges the present files as their replacements.
   package mutating func restore(from saved: SavedCertificates, now: Int64, budget: TimeSpan) {
     var isRestored: Bool = false
-    for (place, shelf) in shelves where place.kind == .served {
+    for (place, shelf) in shelves where SavedCertificates.keeps(place) {
       for (path, good) in saved.replacements(for: shelf, at: place, now: now) {
         shelves[place]?.entries[path] = Entry(source: CertificateSource(path: path, stamp: nil), good: good)
         isRestored = true
@@ -240,6 +240,9 @@ package struct CertificateStock: Sendable {
         let fault = new.faultOfChain(source.path, replacing: good, at: look.now)
       {
         entry.retryAt = good.end
+        throw fault
+      }
+      if kind == .revocations, let good = entry.good, let fault = new.faultOfRevocations(source.path, replacing: good) {
         throw fault
       }
       let mayWait = entry.good == nil && (kind == .served || kind == .ordered)

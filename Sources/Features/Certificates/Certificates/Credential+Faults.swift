@@ -65,6 +65,19 @@ extension Credential {
     return old.facts.issuerHash == facts.issuerHash && !old.parts.isEmpty ? missingIntermediate(path) : nil
   }
 
+  /// An authority may drop entries only in a newer list. Without any list of an authority, all its clients are refused.
+  func faultOfRevocations(_ path: String, replacing old: Credential) -> CertificateFault? {
+    func summary(_ one: Credential) -> PEMSummary { PEMSummary(Array(one.pem.utf8), entry: nil, now: 0) }
+    let next: PEMSummary = summary(self)
+    let readmits: Bool = summary(old).revocations.contains { issuer, list in
+      next.revocations[issuer].map { $0.issued < list.issued && !list.serials.isSubset(of: $0.serials) } ?? false
+    }
+    guard readmits else { return nil }
+    return CertificateFault(
+      "\(path) is older than the revocation list in use, and would admit revoked clients again",
+      "get a current list from your CA")
+  }
+
   /// Compares these revocation lists with the authorities of `client_ca`.
   func misfits(_ path: String, with authorities: Credential) -> [CertificateFault] {
     guard let file = try? PEMFile(Array((pem + authorities.pem).utf8), path: path) else { return [] }

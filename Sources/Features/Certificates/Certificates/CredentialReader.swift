@@ -99,7 +99,11 @@ final class CredentialReader {
   }
 
   func revocations(_ path: String) throws(CertificateFault) -> Credential {
-    let blocks = try PEMFile(path: path, limit: Self.maximumTrustByteCount).revocationLists
+    try revocations(path, file: PEMFile(path: path, limit: Self.maximumTrustByteCount))
+  }
+
+  func revocations(_ path: String, file: PEMFile) throws(CertificateFault) -> Credential {
+    let blocks = file.revocationLists
     let lists = blocks.compactMap { CertificateFacts(revocationList: $0) }
     guard lists.count == blocks.count else { throw .init("a revocation list in \(path) is damaged", "copy it again") }
     let newest = Self.latest(lists)

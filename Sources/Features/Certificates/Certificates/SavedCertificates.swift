@@ -1,5 +1,5 @@
-// Copies of the certificates that listeners serve from files, so that the last good one outlasts a restart. A copy is named by a
-// hash of its content. So a start reads only the copies whose originals have changed.
+// Copies of the certificates that listeners serve from files, and of revocation lists, so that the last good one outlasts a restart.
+// A copy is named by a hash of its content. So a start reads only the copies whose originals have changed.
 
 internal import Kernel
 internal import Primitives
@@ -12,6 +12,8 @@ package struct SavedCertificates: Sendable {
 
   package init(stateDirectory: String) { directory = stateDirectory + "/certificates" }
 
+  static func keeps(_ place: CertificatePlace) -> Bool { place.kind == .served || place.kind == .revocations }
+
   private static func prefix(of place: CertificatePlace) -> String { "\(StableHash.hash(place.path))-" }
 
   /// A copy has the original's path and a zero byte before the PEM text.
@@ -22,14 +24,16 @@ package struct SavedCertificates: Sendable {
     return (prefix(of: place) + "\(StableHash.hash(text))", text)
   }
 
-  /// By path: the valid copies whose originals are unusable, missing, or changed and still unchecked.
+  /// By path: the valid copies whose originals are unusable, missing, or changed and still unchecked. A revocation list's
+  /// copy only guards against an older list, so it counts for a usable, changed original, and even after its expiry.
   func replacements(for shelf: CertificateStock.Shelf, at place: CertificatePlace, now: Int64) -> [String: Credential] {
-    let prefix: String = Self.prefix(of: place)
+    let (prefix, isList): (String, Bool) = (Self.prefix(of: place), place.kind == .revocations)
+    if isList, shelf.entries[place.path]?.good == nil { return [:] }
     var names = Set(((try? Files.names(in: directory)) ?? []).filter { $0.hasPrefix(prefix) })
     var settled: Set<String> = []
     for (path, entry) in shelf.entries where !names.isEmpty {
       guard let good = entry.good else { continue }
-      if names.remove(Self.copy(of: good, path: path, at: place).name) != nil || entry.isChecked {
+      if names.remove(Self.copy(of: good, path: path, at: place).name) != nil || entry.isChecked && !isList {
         settled.insert(path)
       }
     }
@@ -39,8 +43,10 @@ package struct SavedCertificates: Sendable {
       guard let bytes = try? Files.read("\(directory)/\(name)"), let zero = bytes.firstIndex(of: 0),
         name == prefix + "\(StableHash.hash(bytes))", case let path = String(decoding: bytes[..<zero], as: UTF8.self),
         !settled.contains(path), let file = try? PEMFile(Array(bytes[(zero + 1)...]), path: path),
-        let good = try? reader.served(CertificateSource(path: path, stamp: nil), file: file),
-        good.facts.isValid(at: now)
+        let good = isList
+          ? try? reader.revocations(path, file: file)
+          : try? reader.served(CertificateSource(path: path, stamp: nil), file: file),
+        isList || good.facts.isValid(at: now)
       else { continue }
       found[path] = good
     }
@@ -52,7 +58,7 @@ package struct SavedCertificates: Sendable {
     let deadline: Instant = Clock.monotonic + Self.writingTime
     let present = Set(try Files.names(in: directory))
     var (outdated, isWhole): (Set<String>, Bool) = (present, true)
-    for (place, shelf) in stock.shelves where place.kind == .served {
+    for (place, shelf) in stock.shelves where Self.keeps(place) {
       for (path, entry) in shelf.entries {
         guard let good = entry.good else { continue }
         let (name, text) = Self.copy(of: good, path: path, at: place)

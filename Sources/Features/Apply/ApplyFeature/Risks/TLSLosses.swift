@@ -137,19 +137,14 @@ struct TLSLosses {
     return Set(before).isDisjoint(with: after)
   }
 
-  /// An authority may drop entries from a newer list. If the file has no list of that authority, all its clients are refused.
   private func readmitted(from old: ListenerTLS, to new: ListenerTLS) -> [String] {
     func bytes(_ tls: ListenerTLS, _ bundle: Bundle) -> [UInt8]? {
       tls.clients?.revocations.flatMap(directory.name).flatMap { bundle.files[$0]?.bytes }
     }
     guard let present = bytes(old, installed), present != bytes(new, bundle) else { return [] }
-    let next = bytes(new, bundle).map { reader.facts(of: $0, entry: nil).revocations }
-    var serials: [String] = []
-    for (issuer, list) in reader.facts(of: present, entry: nil).revocations {
-      if new.clients?.revocations == nil { serials += list.serials }
-      if let other = next?[issuer], other.issued <= list.issued { serials += list.serials.subtracting(other.serials) }
+    let next: TLSFileFacts? = new.clients?.revocations.map { _ in reader.facts(of: bytes(new, bundle) ?? [], entry: nil)
     }
-    return serials.sorted()
+    return reader.facts(of: present, entry: nil).readmitted(by: next)
   }
 }
 
