@@ -4,29 +4,41 @@ import Control
 import Primitives
 
 extension Configuration {
-  /// `unset` are the pools with backups and without `on_failback`.
-  mutating func fenceBackups(of unset: Set<String>) {
+  /// See `References.unsetEndings`.
+  mutating func fenceBackups(of unset: [String: (onFailback: Bool, onDown: Bool)]) {
     let (tcp, http): (Set<String>, Set<String>) = (poolsReached(in: .tcp), poolsReached(in: .http))
-    for place in pools.indices where unset.contains(pools[place].name) {
-      let name: String = pools[place].name
+    var (atFailback, atFailover): ([String], [String]) = ([], [])
+    for (place, pool) in pools.enumerated() {
       // `afloat switch` can point a tcp listener to a pool that is not in use.
-      let isSpare: Bool = !tcp.isEmpty && !http.contains(name) && !directPools.contains(name)
-      if tcp.contains(name) || isSpare { pools[place].onFailback = .reset }
+      let isSpare: Bool = !tcp.isEmpty && !http.contains(pool.name) && !directPools.contains(pool.name)
+      guard let keys = unset[pool.name], tcp.contains(pool.name) || isSpare else { continue }
+      if keys.onFailback {
+        pools[place].onFailback = .reset
+        atFailback.append(pool.name)
+      }
+      if keys.onDown, pools[place].onFailback == .reset {
+        pools[place].onDown = .reset
+        atFailover.append(pool.name)
+      }
     }
-    let names: [String] = pools.filter { $0.onFailback == .reset && unset.contains($0.name) }.map(\.name)
-    if names.isEmpty { return }
-    let note: String =
-      "pool \(names.shortList): in mode tcp, a backup's sessions are reset when a regular server returns "
-      + "(confirm that with `on_failback: reset`, or keep the sessions with `on_failback: finish`)"
-    advice.append(note)
-    warnings.append(note)
+    for (names, key, event) in [
+      (atFailback, "on_failback", "a backup's sessions are reset when a regular server returns"),
+      (atFailover, "on_down", "a server's sessions are reset when it fails, so that none stays beside a backup"),
+    ] where !names.isEmpty {
+      let note: String =
+        "pool \(names.shortList): in mode tcp, \(event) "
+        + "(confirm that with `\(key): reset`, or keep the sessions with `\(key): finish`)"
+      advice.append(note)
+      warnings.append(note)
+    }
   }
 
   /// A check that selects one server, or `balance: first`, leaves the other backups without clients.
   var backupAdvice: [String] {
     let tcp: Set<String> = poolsReached(in: .tcp)
     return pools.filter { pool in
-      tcp.contains(pool.name) && pool.servers.count(where: \.isBackup) > 1 && pool.balance != .first && pool.mostPassing != 1
+      tcp.contains(pool.name) && pool.servers.count(where: \.isBackup) > 1 && pool.balance != .first
+        && pool.mostPassing != 1
     }.map {
       "pool \($0.name): its backups all become active together, so a database would be written at several places "
         + "(to use one backup at a time, set `balance: first`)"

@@ -94,7 +94,7 @@ extension Reader {
     configuration.impliedClients = references.impliedClients
     configuration.routePositions = references.routePositions
     addWarnings(to: &configuration, references)
-    configuration.fenceBackups(of: references.unsetFailbacks)
+    configuration.fenceBackups(of: references.unsetEndings)
   }
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {

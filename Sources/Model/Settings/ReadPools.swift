@@ -76,7 +76,9 @@ extension Reader {
           + "(confirm that with `on_down: reset`, or keep the sessions with `on_down: finish`)")
     }
     pool.onFailback = choice(fields["on_failback"], endings) ?? pool.onFailback
-    if fields["on_failback"] == nil, pool.servers.contains(where: \.isBackup) { references.unsetFailbacks.insert(name) }
+    if pool.servers.contains(where: \.isBackup) {
+      references.unsetEndings[name] = (fields["on_failback"] == nil, fields["on_down"] == nil)
+    }
     let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]
     if choice(fields["protocol"], ["http1": false, "h2": true], meant: protocols) == true { pool.protocol = .h2 }
     pool.portOffset = fields["port"].flatMap(portOffset)

@@ -370,8 +370,8 @@ struct References {
   var pools: [String] = []
   var servicePools: [ServicePoolMention] = []
   var usedPools: Set<String> = []
-  /// Pools with backups and without `on_failback`.
-  var unsetFailbacks: Set<String> = []
+  /// By pool with backups: whether it lacks `on_failback`, and `on_down`.
+  var unsetEndings: [String: (onFailback: Bool, onDown: Bool)] = [:]
   /// Pools that stand in for others.
   var fallbacks: [(owner: String, mention: Mention)] = []
   var checkScripts: [Configuration.CheckScript] = []

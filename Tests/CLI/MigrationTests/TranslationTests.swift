@@ -46,6 +46,10 @@ import Testing
       ("server b 192.0.2.22:80 check on-marked-up shutdown-backup-sessions", "on_failback: reset"),
       ("mode tcp\nserver b 192.0.2.22:80 check backup", "on_failback: finish"),
       (
+        "listen x\nbind :81\nmode tcp\nserver a 192.0.2.23:80 on-marked-up shutdown-backup-sessions\n"
+          + "server b 192.0.2.24:80 backup", "on_down: finish"
+      ),
+      (
         "listen x\nbind :81\nmode tcp\ndefault-server on-marked-up shutdown-backup-sessions\n"
           + "server a 192.0.2.23:80\nserver b 192.0.2.24:80 backup", "on_failback: reset"
       ),

@@ -94,6 +94,8 @@ import Testing
         other: {servers: {a: 192.0.2.24:5432}}
       """)
     #expect(read.pools.map(\.onFailback) == [resets ? .reset : .finish, .finish, .finish])
+    #expect(read.pools.map(\.onDown) == read.pools.map(\.onFailback))
+    #expect(read.advice.count { $0.contains("on_down: finish") } == (resets ? 1 : 0))
     #expect(read.advice.count { $0.contains("on_failback: finish") } == (resets && written.isEmpty ? 1 : 0))
   }
 

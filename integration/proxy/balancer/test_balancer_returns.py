@@ -1,12 +1,14 @@
 """Servers that return: only a new check brings them back, and their backups may have to give their clients up."""
 
+import contextlib
 import queue
+import socket
 import threading
 import time
 
 import pytest
 
-from lab import invariant
+from lab import invariant, wait_until
 from support.proxy.balancer_backends import Client, cookie_of, http_backend, refusing
 from support.proxy.balancer_harness import Balancer, cookie_affinity, http_check, listener, pool, server
 
@@ -87,6 +89,25 @@ def test_a_backup_gives_its_connections_up_when_a_regular_server_returns(mode: s
                     early.reader.response()
             else:
                 assert early.reader.response()[1]["server-name"] == "z"
+
+
+def test_an_ejected_server_gives_its_connections_up_to_the_backup() -> None:
+    regular = http_backend("a")
+    app = pool("app", [server("a", regular.at), server("z", http_backend("z").at, backup=True)], passive=(2, 10, 60, 100))
+    app["passive"]["requireProof"] = False
+    pools = [dict(app, onFailback="reset", onDown="reset")]
+    with Balancer([listener("web", ["127.0.0.1:0"], "app", mode="tcp")], pools) as balancer, Client(balancer.port) as early:
+        assert early.get()[1]["server-name"] == "a"
+        regular.socket.shutdown(socket.SHUT_RDWR)
+
+        def reaches_backup() -> bool:
+            with contextlib.suppress(ConnectionError, EOFError), Client(balancer.port) as late:
+                return late.get()[1]["server-name"] == "z"
+            return False
+
+        wait_until(reaches_backup, 10, "the ejection")
+        with pytest.raises(ConnectionResetError):
+            early.reader.response()
 
 
 @pytest.mark.parametrize("resets", [True, False])

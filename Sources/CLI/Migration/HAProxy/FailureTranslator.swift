@@ -23,9 +23,11 @@ struct FailureTranslator {
     pool["retry"] = retry(pause: min(connect?.milliseconds ?? 1000, 1000))
     pool["when_unreachable"] = backend.isHTTP ? "error 503" : nil
     pool["slow_start"] = servers.shared("slowstart") { $0.duration("slowstart") }
-    pool["on_down"] = servers.shared("on-marked-down") { $0.has("on-marked-down") ? "reset" : nil }
     let resetsByDefault: Bool = !backend.isHTTP && servers.count > 1 && servers.contains { $0.options.has("backup") }
-    pool["on_failback"] = onFailback() ?? (resetsByDefault ? "finish" : nil)
+    let onDown: YAML? = servers.shared("on-marked-down") { $0.has("on-marked-down") ? "reset" : nil }
+    let onFailback: YAML? = onFailback()
+    pool["on_down"] = onDown ?? (resetsByDefault && onFailback != nil ? "finish" : nil)
+    pool["on_failback"] = onFailback ?? (resetsByDefault ? "finish" : nil)
     for server in servers where backend.isHTTP {
       server.options.all("on-marked-down").last?.line
         .note(

@@ -299,7 +299,11 @@ struct Housekeeper: ~Copyable {
       post(.availability(server: change.index, server.availability, isGone: registry.isGone(change.index), now: now))
       // A replica keeps serving its sessions while its agent restarts, but a former leader does not.
       let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService?.role == .leader
-      if server.pool.onDown == .reset, isDown || server.isStale { post(.resetTunnels(ServerSlot(change.index))) }
+      // Backups take the new clients of an ejected server too.
+      let isReplaced: Bool = server.pool.onFailback == .reset && server.availability == .ejected
+      if server.pool.onDown == .reset, isDown || isReplaced || server.isStale {
+        post(.resetTunnels(ServerSlot(change.index)))
+      }
       if !change.isTold { continue }
       report(
         .serverChanged(
@@ -419,7 +423,10 @@ struct Housekeeper: ~Copyable {
 
   private mutating func allWarnings(_ now: Instant) -> [String] {
     let lost = logLosses.warning(dropped: plane.accessLog.figures.dropped, now: now)
-    let recent = [plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now), plane.shared.unlistedSenders.warning(now: now)].compactMap { $0 }
+    let recent = [
+      plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now),
+      plane.shared.unlistedSenders.warning(now: now),
+    ].compactMap { $0 }
     let failing = Array(ejections.last.warnings.values.sorted().prefix(4))
     return [warnings, names.warnings, recent, plane.unknownClientWarnings, failing, registry.warnings(now: now)]
       .flatMap(\.self)
