@@ -8,7 +8,7 @@ internal import Dispatch
 internal import Intents
 internal import Kernel
 internal import Primitives
-package import Services
+internal import Services
 internal import Synchronization
 
 /// Unchecked: everything that changes is touched on `queue` only.
@@ -427,20 +427,5 @@ final class ServiceLane: @unchecked Sendable {
     }
     (view.commandsDone, view.commandError) = commands
     return view
-  }
-}
-
-extension Hook {
-  /// As its program is called.
-  package var words: String {
-    switch self {
-    case .check: "check"
-    case .promote: "promote"
-    case .demote: "demote"
-    case .follow(let leader): "follow \(leader)"
-    case .sync(let rule): "sync \(rule.acknowledgements) \(rule.copies.map(\.text).joined(separator: " "))"
-    case .rebuild(let leader): "rebuild \(leader)"
-    case .restart: "restart"
-    }
   }
 }

@@ -8,7 +8,7 @@ package import Intents
 internal import Kernel
 package import Primitives
 package import Quorum
-package import Services
+internal import Services
 internal import Synchronization
 
 package final class ServicesKeeper: Sendable {
@@ -33,11 +33,11 @@ package final class ServicesKeeper: Sendable {
   }
 
   /// A running hook keeps its lane alive.
-  private struct RemovedLane: Sendable {
+  struct RemovedLane: Sendable {
     weak var lane: ServiceLane?
   }
 
-  private struct State {
+  struct State {
     var settings: Settings
     /// Of this node as a voter; nil until the voters have agreed.
     var standing: VoterStanding?
@@ -73,10 +73,10 @@ package final class ServicesKeeper: Sendable {
 
   private static let boot: String = Host.bootID
 
-  private let state: Mutex<State>
-  private let directory: String
+  let state: Mutex<State>
+  let directory: String
   private let makeHooks: MakeHooks
-  private let around: ServiceSurroundings
+  let around: ServiceSurroundings
 
   package init(
     _ settings: Settings, directory: String, hooks: @escaping MakeHooks, _ around: ServiceSurroundings
@@ -177,79 +177,12 @@ package final class ServicesKeeper: Sendable {
 
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
 
-  package func receive(_ message: ServiceMessage, of service: String, from peer: NodeName, _ mark: VoteMark) {
-    state.withLock { state in
-      if mark.folder != 0, state.folders[peer] != mark.folder {
-        state.folders[peer] = mark.folder
-        settle(&state)
-      }
-      // By a newer document others vote as well. This node is about to hear of it, and whoever asks asks again.
-      if message.isVote, mark.ballot > state.standing?.accepted.ballot ?? .none { return }
-      if let ballot = state.transfers[service]?.ballot, mark.ballot >= ballot {
-        state.transfers[service]?.hear(message, from: peer)
-      }
-      state.lanes[service]?.post(.message(message, from: peer))
-    }
-  }
-
-  private func send(_ message: ServiceMessage, of service: String, to node: NodeName) {
-    let (me, mark) = state.withLock { state in
-      (
-        state.settings.node,
-        VoteMark(folder: state.standing?.folder ?? 0, ballot: state.standing?.accepted.ballot ?? .none)
-      )
-    }
-    if node == me { receive(message, of: service, from: me, mark) } else { around.send(service, message, node, mark) }
-  }
-
-  /// Between two lists of voters: whether the new ones know what the old ones know of each service. Goes on with it, if not.
-  package func isHandedOver(_ document: AcceptedDocument) -> Bool {
-    let questions = state.withLock { state in
-      state.settings.services.compactMap { service -> (String, ServiceMessage)? in
-        let lists = Self.lists(state)
-        if state.transfers[service.name]?.ballot != document.ballot || state.transfers[service.name]?.lists != lists {
-          state.transfers[service.name] = RecordTransfer(lists, document.ballot)
-        }
-        return state.transfers[service.name]?.question.map { (service.name, $0) }
-      }
-    }
-    for (service, question) in questions {
-      for voter in Set(document.document.old + document.document.new).map(\.name) {
-        send(question, of: service, to: voter)
-      }
-    }
-    return questions.isEmpty
-  }
-
-  /// The voters' lists with those whose votes can be had.
-  private static func lists(_ state: borrowing State) -> VoterLists {
-    guard let standing = state.standing else { return VoterLists([]) }
-    var folders = state.folders
-    folders[state.settings.node] = standing.folder
-    // One that has not been heard says with its first vote from which folder it comes.
-    func heard(_ voters: [Voter]) -> [NodeName] {
-      voters.filter { folders[$0.name] ?? $0.folder == $0.folder }.map(\.name)
-    }
-    let document = standing.accepted.document
-    let (old, new) = (heard(document.old), heard(document.new))
-    var lists: VoterLists = VoterLists(
-      old: old, new: new, oldMissing: document.old.count - old.count, newMissing: document.new.count - new.count)
-    lists.era = standing.accepted.ballot.era
-    return lists
-  }
-
-  /// Whether the voters are known, and have no majority without these members.
-  func lacksMajority(without dead: [NodeName]) -> Bool {
-    let lists = state.withLock { Self.lists($0) }
-    return !lists.old.isEmpty && !lists.isQuorum(Set(lists.old + lists.new).subtracting(dead))
-  }
-
   package func leaseIs(_ number: UInt64, of service: String) { lane(service)?.leaseIs(number) }
 
-  private func lane(_ service: String) -> ServiceLane? { state.withLock { $0.lanes[service] } }
+  func lane(_ service: String) -> ServiceLane? { state.withLock { $0.lanes[service] } }
 
   /// One lane for each service that is configured, by what is configured and agreed upon now.
-  private func settle(_ state: inout State) {
+  func settle(_ state: inout State) {
     guard state.isRunning else { return }
     let settings = state.settings
     for (name, lane) in state.lanes where !settings.services.contains(where: { $0.name == name }) {
@@ -439,14 +372,4 @@ package final class ServicesKeeper: Sendable {
 extension ServiceConfiguration {
   /// See `ServiceSetup.isPinned`.
   func isPinned(among members: [MemberConfiguration]) -> Bool { !isAutomatic && members.contains { $0.site != nil } }
-}
-
-extension ServiceMessage {
-  /// It counts for a majority.
-  fileprivate var isVote: Bool {
-    switch self {
-    case .sealed, .written, .known, .kept: true
-    default: false
-    }
-  }
 }
