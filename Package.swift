@@ -276,6 +276,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "PostgreSQL", "Primitives",
           "Quorum", "Services", "Settings", .product(name: "Logging", package: "swift-log"),
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
       tests(
         "ServicesFeatureTests",

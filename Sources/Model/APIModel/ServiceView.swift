@@ -113,8 +113,6 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var hasPendingNames: Bool?
   /// This node is exempt from the pause, and ends it once it leads.
   package var isResuming: Bool?
-  /// A reload is about to remove the service here.
-  package var isRemoving: Bool?
   /// This node does not take over. Before a leader under release 0.3.0 removes a service, it waits for this from all others.
   package var isRenounced: Bool?
 

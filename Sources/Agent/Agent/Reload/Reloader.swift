@@ -32,6 +32,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   /// The pools as the file in force says them, without the zone's servers.
   private var written: [PoolConfiguration]
   private var isBusy = false
+  /// The agent changes its own plan. That takes a moment, so a reload waits for it.
+  private var isReplanning: Bool = false
   /// A change of the zone's servers that is on its way to the balancer.
   private var following: Task<Bool, Never>?
   private var followingFault: String?
@@ -110,6 +112,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   nonisolated func acceptedFile(number: Int) throws -> FileContents { try history.contents(of: history.entry(number)) }
 
   private func begin() async throws {
+    let deadline: Instant = Clock.monotonic + PendingReload.patience
+    while isReplanning, Clock.monotonic < deadline { try await Task.sleep(for: .milliseconds(10)) }
     guard !isBusy else { throw Refusal(.unavailable, "another reload is under way") }
     isBusy = true
     _ = await following?.value
@@ -295,7 +299,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
 
   func replan(_ make: @Sendable () -> SupervisorPlan, done: @Sendable () -> Void) async throws {
     try await begin()
-    defer { isBusy = false }
+    isReplanning = true
+    defer { (isBusy, isReplanning) = (false, false) }
     var next = make()
     let configuration = board.configuration
     next.balancer?.pools = configuration.pools

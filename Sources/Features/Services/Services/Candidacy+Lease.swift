@@ -6,7 +6,7 @@ package import Primitives
 extension Candidacy {
   /// - Parameter isTimeOver: whatever ran under an earlier lease has had the time to end.
   package func verdictByLease(
-    _ me: NodeName, _ setup: ServiceSetup, isTimeOver: Bool, faults: ServiceFaults = []
+    _ me: NodeName, _ setup: ServiceSetup, isTimeOver: Bool, chosen: NodeName? = nil, faults: ServiceFaults = []
   ) -> Verdict {
     guard setup.voters.isQuorum(votes.keys) else { return .wait(.votes) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
@@ -15,13 +15,22 @@ extension Candidacy {
     if let node = earlier(record, me, setup, isTimeOver: isTimeOver), !faults.contains(.startsBeside) {
       return .wait(.ending(node))
     }
+    // A removed service goes on running without a lease, so only each member's own report counts at a first start.
+    let isFirst: Bool = self.record(setup.voters) == nil
+    if isFirst, let chosen, chosen != me { return .handOn(to: chosen) }
+    let unheard: [NodeName] = setup.databases.filter { copies[$0] == nil }
+    if chosen == nil, !unheard.isEmpty, !faults.contains(.startsUnasked) {
+      if isFirst { return .wait(.members(unheard)) }
+      if let removers: [NodeName] = undecidedRemoval(setup.voters) { return .wait(.removal(removers)) }
+    }
     guard own.isFit else {
       let other = setup.databases.first { $0 != me && copies[$0]?.isFit ?? false }
       return other.map { .handOn(to: $0) } ?? .wait(.unfit(own.reason))
     }
-    return .promote(
-      ServiceRecord(
-        leader: me, term: term, history: .withoutData(), copies: [me], acknowledgements: 0, secret: setup.secret))
+    var next: ServiceRecord = ServiceRecord(
+      leader: me, term: term, history: .withoutData(), copies: [me], acknowledgements: 0, secret: setup.secret)
+    next.firstTerm = isFirst ? term : record?.firstTerm
+    return .promote(next)
   }
 
   /// A node on which the service may still run. One that answers knows better than the clock.

@@ -31,6 +31,8 @@ package enum Shortage: Hashable, Sendable {
   case choice([NodeName])
   /// These voters have seen the service removed, and too few others have responded to tell whether a majority has.
   case removal([NodeName])
+  /// At its first start, a service without data may already run on these members.
+  case members([NodeName])
   /// The service may still run there. It ends with the lease that the node had.
   case ending(NodeName)
   /// A restarted leader waits for the positions of these replicas.
@@ -46,7 +48,7 @@ package enum Shortage: Hashable, Sendable {
   package var isStale: Bool {
     switch self {
     case .notCounted, .onlyLeader, .behind, .restored, .recovered: true
-    case .votes, .unfit, .copies, .choice, .removal, .ending, .positions, .unconfirmed: false
+    case .votes, .unfit, .copies, .choice, .removal, .members, .ending, .positions, .unconfirmed: false
     }
   }
 
@@ -65,6 +67,8 @@ package enum Shortage: Hashable, Sendable {
       "\(list(nodes)) each hold data of their own: to choose which data to keep, run afloat resume NAME --from NODE"
     case .removal(let nodes):
       "the service was removed on \(list(nodes)) and added again, so it is waiting for the other voters"
+    case .members(let nodes):
+      "it may already run on \(list(nodes)): start the agent there, or run afloat resume NAME --from NODE"
     case .ending(let node): "it is waiting for the service to stop on \(node)"
     case .positions(let nodes): "it is waiting for the replication position of \(list(nodes))"
     case .restored: "its data lacks acknowledged writes"

@@ -38,6 +38,10 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   case stopping(Term)
   /// The database of this term's leader has restarted before its promotion. Replicas connect to a new process only after `follow`.
   case restarted(Term)
+  /// The sender has removed the service, and asks whether the receiver has too. With `isNew` it has only just done so.
+  case removing(isNew: Bool)
+  /// The response of a node that has. It accepts no record after this one.
+  case removed(Stamp?)
 }
 
 /// An action on the database. Never do two hooks of one service run side by side on a node.
@@ -84,7 +88,11 @@ package enum ServiceEvent: Sendable {
   case draining(Bool)
   /// A leader does not wait for these replicas to reconnect.
   case drainedMembers(Set<NodeName>)
-  /// The service has left this node's configuration. No event follows.
+  /// The service has left this node's configuration, or is back in it. See `ServiceNode.hasEnded`.
+  case removing(Bool)
+  /// By member that reports: whether its report lacks the service.
+  case membersWithout([NodeName: Bool])
+  /// The service has ended at this node. No event follows.
   case removed
   /// The agent is about to end.
   case stopping

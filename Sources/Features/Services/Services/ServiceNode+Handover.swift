@@ -9,7 +9,8 @@ extension ServiceNode {
 
   /// Whether this node could lead now, if the lease were here.
   var isReady: Bool {
-    guard mayLead, !isDraining, !isStopping, !isUnroutable, !isPaused, let report = copy.report, !report.isDelayed
+    guard mayLead, !isDraining, !isStopping, !isUnroutable, !isPaused, !isRemoving, let report = copy.report,
+      !report.isDelayed
     else {
       return false
     }

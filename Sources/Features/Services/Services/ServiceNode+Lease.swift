@@ -8,6 +8,7 @@ extension ServiceNode {
     if hasLease { return hasDatabase }
     guard hasDatabase, now >= restsUntil, let report = copy.report else { return false }
     let isRegistered = voter.record?.leader == me
+    guard mayLeadWhileRemoving(after: voter.record), unfencedLeader == nil else { return false }
     if isPaused { return isRegistered && report.role == .leader }
     guard report.isFit, report.history != nil, mayLead || isRegistered else { return false }
     // No other node stands during the pause, so none would invite a drained one.

@@ -49,8 +49,11 @@ extension ServiceNode {
     switch message {
     case .seal(let term):
       guard term.node == node else { return }
+      membersWithout.remove(node)
       sealed(term, now)
-    case .write(let record): wrote(record, from: node, now)
+    case .write(let record): if votesForOthers { wrote(record, from: node, now) }
+    case .removing(let isNew): answerRemoval(of: node, isNew: isNew, now)
+    case .removed(let stamp): removal?.votes[node] = .some(stamp)
     case .chosen(let record, let running): learned(record, running: running, now)
     case .retired(let stamp): retire(upTo: stamp)
     case .sealed(let term, let record, let watermark, let removedAfter, let isPaused):
@@ -78,6 +81,7 @@ extension ServiceNode {
       chose(leadership.registered)
       copy.checkAt = now
     case .refused(let promised): heard(promised, now)
+    case .ask where isRemoving, .keep where isRemoving: break
     case .ask: effects.append(.send(.known(voter.accepted), to: node))
     case .keep(let record):
       let before = voter
@@ -122,7 +126,7 @@ extension ServiceNode {
     let vote = ServiceMessage.sealed(
       term, record: voter.accepted, watermark: watermark, removedAfter: voter.removedAfter,
       isPaused: overrides.knowsPause ? true : nil)
-    effects.append(.send(vote, to: term.node))
+    if votesForOthers { effects.append(.send(vote, to: term.node)) }
     guard hasDatabase, isNew || copy.owed == nil else { return }
     if copy.source != term.node { copy.divergedFrom = nil }
     // A candidate does not wait until a failure of earlier is over.

@@ -67,6 +67,9 @@ package struct ServiceNode: Sendable {
   /// From the leader of that term, for the next promotion.
   var transfer: (after: Term, payload: String)?
   var grace: LeaseGrace = .unknown
+  var removal: Removal?
+  /// Their last reports lacked the service.
+  var membersWithout: Set<NodeName> = []
   var effects: [ServiceEffect] = []
 
   package init(
@@ -107,6 +110,8 @@ package struct ServiceNode: Sendable {
     case .checkDue: copy.checkAt = now
     case .draining(let isDraining): self.isDraining = isDraining
     case .drainedMembers(let nodes): drainedMembers = nodes
+    case .removing(let isRemoving): setRemoving(isRemoving, now)
+    case .membersWithout(let lacks): membersWithout = membersWithout.union(lacks.keys).filter { lacks[$0] ?? true }
     case .removed:
       voter.noteRemoval()
       return [.persist(voter)]
@@ -154,6 +159,7 @@ package struct ServiceNode: Sendable {
     leaveMakeshiftSite(now)
     failBack(now)
     setGate(now)
+    advanceRemoval(now)
     advanceGrace(now)
     if copy.running == nil, let hook = nextHook(now) {
       copy.running = hook
@@ -173,7 +179,9 @@ package struct ServiceNode: Sendable {
     }
     let lookAt = copy.retryAt > now ? copy.retryAt : copy.checkAt
     wakeAt = min(sendAt, hasDatabase && copy.running == nil ? lookAt : .distantFuture)
-    for end in [restsUntil, invitedUntil, sites.yieldsUntil, graceEnds] where now < end { wakeAt = min(wakeAt, end) }
+    for end in [restsUntil, invitedUntil, sites.yieldsUntil, graceEnds, removal?.askAt ?? now] where now < end {
+      wakeAt = min(wakeAt, end)
+    }
     hurryStopIfNeeded(now)
   }
 
@@ -232,6 +240,7 @@ package struct ServiceNode: Sendable {
           StampedRecord(Stamp(candidacy.term), record.registered(under: setup)), isPromoted: true,
           openAt: hasServed(record) ? 0 : nil), now)
     case .promote(let record):
+      guard mayLeadWhileRemoving(after: candidacy.newest) else { return handOn(to: nil, now) }
       guard overrides.allowPromotion(to: record, candidacy, setup.voters) else {
         // The node of `resume --from` needs the lease.
         if now >= standsUntil { handOn(to: nil, now) }
@@ -262,7 +271,8 @@ package struct ServiceNode: Sendable {
 
   private func verdict(_ candidacy: Candidacy, _ now: Instant) -> Verdict {
     if setup.stopsWithLease {
-      return candidacy.verdictByLease(me, setup, isTimeOver: now >= leasedAt + setup.endsWithin, faults: faults)
+      return candidacy.verdictByLease(
+        me, setup, isTimeOver: now >= leasedAt + setup.endsWithin, chosen: overrides.chosenNode, faults: faults)
     }
     let usual = candidacy.verdict(
       me, setup, chosen: overrides.chosenNode, knowsProcess: candidacy.newest.map(knowsProcess) ?? false,

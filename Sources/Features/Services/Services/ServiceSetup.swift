@@ -105,6 +105,14 @@ package struct ServiceFaults: OptionSet, Sendable {
   package static let trustsRecoveredRecord: ServiceFaults = ServiceFaults(rawValue: 1 << 25)
   /// Leaves a primary running without its lease.
   package static let outlivesLease: ServiceFaults = ServiceFaults(rawValue: 1 << 15)
+  /// Drops the fence of a removed service at once.
+  package static let endsAlone: ServiceFaults = ServiceFaults(rawValue: 1 << 16)
+  /// Votes for a new leader after removing the service.
+  package static let votesAfterRemoval: ServiceFaults = ServiceFaults(rawValue: 1 << 17)
+  /// Drops the fence of a former leader that has not heard of its successor.
+  package static let endsDeposed: ServiceFaults = ServiceFaults(rawValue: 1 << 18)
+  /// Starts a new service without data before every member has reported.
+  package static let startsUnasked: ServiceFaults = ServiceFaults(rawValue: 1 << 19)
 
   package static let all: [(name: String, fault: ServiceFaults)] = [
     ("compares-positions", .comparesPositions), ("hears-too-few", .hearsTooFew), ("resumes-deposed", .resumesDeposed),
@@ -114,7 +122,8 @@ package struct ServiceFaults: OptionSet, Sendable {
     ("starts-unregistered", .startsUnregistered), ("skips-comparison", .skipsComparison),
     ("overwrites-newer", .overwritesNewer), ("ends-pause-early", .endsPauseEarly),
     ("ignores-paused-voters", .ignoresPausedVoters),
-    ("outlives-lease", .outlivesLease),
+    ("outlives-lease", .outlivesLease), ("ends-alone", .endsAlone), ("votes-after-removal", .votesAfterRemoval),
+    ("ends-deposed", .endsDeposed), ("starts-unasked", .startsUnasked),
     ("trusts-restored-disks", [.ignoresWatermark, .skipsComparison, .overwritesNewer]),
     ("trusts-rebooted-leader", .trustsRebootedLeader), ("trusts-recovered-record", .trustsRecoveredRecord),
   ]

@@ -29,12 +29,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   let cluster: Cluster
   let services: ServicesKeeper
+  let roster: ServiceRoster
   private let seen = Mutex(Seen())
   private let aheadStore: BackgroundStore<[String: Set<NodeName>]>
   private let probes = LeaderProbes()
   private let disk: DiskProbe
 
-  init(_ cluster: Cluster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
+  init(_ cluster: Cluster, roster: ServiceRoster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
     let (controls, peers) = (cluster.controls, cluster.peers)
     var surroundings = ServiceSurroundings(
       send: { peers.send(ServicePeerMessage.service($0, $1, $3), to: $2) }, wish: { controls.setService($0) },
@@ -43,8 +44,9 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       changed: cluster.steps.post, resetClients: { controls.resetClients(of: $0, outgoing: $1) },
       endPause: { name, pause in Task { await Self.end(pause, of: name, in: cluster) } })
     surroundings.setPrimary = { controls.setPrimary($1, of: $0) }
-    services = ServicesKeeper(.init(cluster.plan), directory: directory, hooks: hooks, surroundings)
-    self.cluster = cluster
+    services = ServicesKeeper(
+      .init(cluster.plan, roster.lists), directory: directory, hooks: hooks, surroundings)
+    (self.cluster, self.roster) = (cluster, roster)
     disk = DiskProbe(directory)
     aheadStore = BackgroundStore(directory: directory, name: ".ahead")
     let ahead: [String: Set<NodeName>] = aheadStore.read() ?? [:]
@@ -53,7 +55,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   var views: ServiceViews {
     let plan = plan
-    if plan.services.isEmpty { return ServiceViews() }
+    if plan.cluster.services.isEmpty { return ServiceViews() }
     var byNode = freshReports.compactMapValues(\.services)
     let (probed, ahead) = (probes.results, seen.withLock { $0.ahead })
     let diskFault: String? = disk.poll(now: Clock.monotonic)?.message(about: disk.directory)
@@ -79,7 +81,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   func start(_ agent: any RunningAgent) {
     act(on: intents)
-    services.start()
+    services.start(returning: roster.previous.ending.map(\.name).filter(plan.services.map(\.name).contains))
   }
 
   func prepareStop() async -> Bool {
@@ -107,13 +109,17 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   var stopError: String? { seen.withLock { $0.stopError } }
   func stop() { services.stop() }
-  func follow(_ plan: SupervisorPlan) { services.take(.init(self.plan)) }
+
+  func follow(_ plan: SupervisorPlan) {
+    let plan: ClusterPlan = self.plan
+    roster.update(configured: plan.services) { services.take(.init(plan, $0)) }
+  }
+
   func hear(_ notice: ChildNotice) {
     if case .lease(let service, let number) = notice { services.leaseIs(number, of: service) }
   }
 
   func prepare(_ reload: inout Reload) async throws -> PreparedReload? {
-    try await announceRemovals(reload)
     guard !services.isStopping else { throw Refusal(.unavailable, "the agent is stopping") }
     for service in reload.before.services where service.kind == .postgresql {
       guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
@@ -148,8 +154,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   func step(_ step: inout ClusterStep) {
     act(on: step.intents)
-    guard !plan.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
-    renounceRemovedServices(now: step.now)
+    guard !plan.cluster.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
     let unroutable = controls.view.obstructedVIPs
     services.setUnroutable(
       Set(plan.services.filter { $0.vip.map(unroutable.contains) == true || hasBetterStandby($0) }.map(\.name)))

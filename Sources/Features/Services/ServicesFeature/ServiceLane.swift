@@ -43,7 +43,6 @@ final class ServiceLane: @unchecked Sendable {
   private var wish: ServiceWish
   private var isWatchingFence: Bool = false
   private var wantsLease = false
-  private var renouncement: Renouncement = Renouncement()
   /// Counts timers, so that an old one changes nothing.
   private var timer = 0
   private var leader: ProcessWatch?
@@ -63,6 +62,7 @@ final class ServiceLane: @unchecked Sendable {
   private var hasCheckedInPause: Bool = false
   private let shown: Mutex<ServiceView>
   private let handsOver: Atomic<Bool>
+  private let ends: Atomic<Bool>
 
   /// - Parameter previous: a stopped lane of this service. Its queues are reused, so its last hook ends before the first one here.
   init(
@@ -82,6 +82,7 @@ final class ServiceLane: @unchecked Sendable {
     resetQueue = previous?.resetQueue ?? DispatchQueue(label: "clients of \(name)")
     // After the last `try`: the optimiser of Swift 6.3 crashes where a failing initialiser destroys an atomic.
     handsOver = Atomic(false)
+    ends = Atomic(false)
     var voter = store.stored
     // The previous lane may not have stored its last vote yet.
     if previous != nil { voter.noteRemoval() }
@@ -136,15 +137,6 @@ final class ServiceLane: @unchecked Sendable {
 
   func post(_ event: ServiceEvent) { queue.async { [self] in tell(event) } }
 
-  func renounce(until end: Instant, isRemoving: Bool) {
-    queue.async { [self] in
-      guard !isStopped else { return }
-      renouncement.extend(until: end, isRemoving: isRemoving)
-      standAsWanted(toleratesMiss: true)
-      publish()
-    }
-  }
-
   func setPause(_ pause: PauseIntent?) {
     queue.async { [self] in
       self.pause = pause
@@ -187,6 +179,9 @@ final class ServiceLane: @unchecked Sendable {
   /// Also while a handover is prepared, and clients still come.
   var isHandingOver: Bool { handsOver.load(ordering: .acquiring) }
 
+  /// See `ServiceNode.hasEnded`.
+  var hasEnded: Bool { ends.load(ordering: .acquiring) }
+
   // MARK: On the queue
 
   private func tell(_ event: ServiceEvent) {
@@ -206,10 +201,11 @@ final class ServiceLane: @unchecked Sendable {
       defer { shown = view }
       return shown.phase != view.phase || shown.leader != view.leader || shown.isStreaming != view.isStreaming
         || shown.isPaused != view.isPaused || shown.isResuming != view.isResuming
-        || shown.isRenounced != view.isRenounced || shown.isRemoving != view.isRemoving
+        || shown.isRenounced != view.isRenounced
     }
     handsOver.store(node.isHandingOver, ordering: .releasing)
-    if isNew { around.changed() }
+    let hasEnded: Bool = node.hasEnded
+    if ends.exchange(hasEnded, ordering: .releasing) != hasEnded || isNew { around.changed() }
   }
 
   private func carryOut(_ effect: ServiceEffect) {
@@ -274,8 +270,7 @@ final class ServiceLane: @unchecked Sendable {
   /// The gate can also fail later. A node that stands gives up at the second miss, because one may only be a reload.
   private func standAsWanted(toleratesMiss: Bool = false) {
     let isFenced: Bool = around.isFenced(name)
-    let mayStand: Bool = !renouncement.holds(at: Clock.monotonic) || node.voter.record?.leader == node.me
-    let stands: Bool = wantsLease && mayStand && (isFenced || toleratesMiss && wish.stands)
+    let stands: Bool = wantsLease && (isFenced || toleratesMiss && wish.stands)
     if stands != wish.stands {
       ask(ServiceWish(service: name, stands: stands, openIn: stands ? wish.openIn : 0))
     }
@@ -420,7 +415,6 @@ final class ServiceLane: @unchecked Sendable {
     if let handedOverAt, Clock.monotonic - handedOverAt < .seconds(15) { view.hasHandedOver = true }
     view.database = database
     plannedStop.show(in: &view, of: node)
-    renouncement.show(in: &view, at: Clock.monotonic)
     // `afloat pause` waits for this: the check lets the leader's database start as a primary.
     if view.role == .leader, node.setup.marksEachStart, !hasCheckedInPause, !node.overrides.isResuming {
       view.isPaused = false

@@ -51,6 +51,12 @@ extension ServiceView {
     }
     if node.evidence.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
     if node.evidence.hasOwnWrites { reasons = ["it has writes that the leader lacks, so Afloat does not overwrite it"] }
+    if let leader: NodeName = node.unfencedLeader {
+      reasons.append(
+        "it does not take over, because \(leader) may still run the service after removing it "
+          + "(give all members the same configuration)")
+    }
+    if node.isRemoving { reasons.append("it has removed the service, and votes for no new leader") }
     if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }
     self.init(
       name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
@@ -65,6 +71,7 @@ extension ServiceView {
     )
     isRolledBack = node.evidence.isRolledBack || node.shortage == .restored || node.evidence.lacksOwnAcknowledgements
     if node.shortage?.isStale == true { isStale = true }
+    if node.isRemoving, ProtocolLevel.floor < .numbered { isRenounced = true }
     isResuming = node.overrides.isResuming
     if !node.setup.stopsWithLease { lineage = report?.history.map(Lineage.init) }
     isDelayed = report?.isDelayed

@@ -9,20 +9,24 @@ internal import Settings
 
 package enum ServicesFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
-    let clusters: [String] = start.configuration.services.filter { $0.kind == .postgresql }.map(\.cluster)
+    let roster: ServiceRoster = ServiceRoster(directory: start.stateDirectory, configured: start.configuration.services)
+    start.plan.keep(roster.lists.ending)
+    let kept: [ServiceConfiguration] = start.plan.elector == nil ? [] : roster.lists.all
+    let clusters: [String] = kept.filter { $0.kind == .postgresql }.map(\.cluster)
     return { context in
-      // The service was removed while no agent ran.
+      // This node has left its cluster, or an earlier release ran the service.
       for cluster in ManagedClusters.all where !clusters.contains(cluster) {
         let answer: HookAnswer = PostgreSQLCommand.runApart(
           "release", environment: ManagedClusters.environment(of: cluster))
         if !answer.reason.isEmpty { context.logger.warning("\(answer.reason)") }
       }
-      let units: UnitGuard = UnitGuard(context)
+      let units: UnitGuard = UnitGuard(context, roster: roster)
       guard let cluster = context.cluster else {
         return [units, ServiceRoutes(coordinator: nil, board: context.board)]
       }
       let promotions: PendingPromotions = PendingPromotions()
-      let coordinator = ServiceCoordinator(cluster, directory: context.stateDirectory) { service, members in
+      let coordinator = ServiceCoordinator(cluster, roster: roster, directory: context.stateDirectory) {
+        service, members in
         LoggedHooks(
           service: service.name,
           hooks: OpenReplicaHooks(
@@ -32,10 +36,18 @@ package enum ServicesFeature: Feature {
       }
       return [
         units, FormerReplica(coordinator: coordinator, context: context), coordinator,
+        ServiceEndings(coordinator, plan: context.plan),
         PasswordController(coordinator: coordinator), HealthPorts(coordinator: coordinator, promotions: promotions),
         ServiceRoutes(coordinator: coordinator, board: context.board),
       ]
     }
+  }
+
+  package static func review(_ file: inout FileReview) {
+    guard file.purpose == .fallback else { return }
+    let services: [ServiceConfiguration] = file.loaded.configuration.services
+    let before: [ServiceConfiguration] = ServiceRoster(directory: file.stateDirectory, configured: services).previous.all
+    file.errors += RenamedServices.risks(from: before, to: services).map { "\($0.cause) (\($0.remedy))" }
   }
 
   package static func runIfChild(_ arguments: [String]) {

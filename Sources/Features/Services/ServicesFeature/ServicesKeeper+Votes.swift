@@ -8,6 +8,7 @@ internal import Synchronization
 
 extension ServicesKeeper {
   package func receive(_ message: ServiceMessage, of service: String, from peer: NodeName, _ mark: VoteMark) {
+    if case .removing = message, isWithout(service) { return confirmRemoval(of: service, to: peer) }
     state.withLock { state in
       if mark.folder != 0, state.folders[peer] != mark.folder {
         state.folders[peer] = mark.folder
@@ -19,6 +20,24 @@ extension ServicesKeeper {
         state.transfers[service]?.hear(message, from: peer)
       }
       state.lanes[service]?.post(.message(message, from: peer))
+    }
+  }
+
+  private func isWithout(_ service: String) -> Bool {
+    state.withLock { $0.isRunning && !$0.settings.services.contains { $0.name == service } }
+  }
+
+  /// The service has ended here, so only the disk knows the last record. A damaged one proves nothing.
+  private func confirmRemoval(of service: String, to peer: NodeName) {
+    guard !service.contains("/"), let store = try? ServiceStore(directory: directory, service: service) else { return }
+    send(.removed(store.stored.accepted?.stamp), of: service, to: peer)
+  }
+
+  /// Removed services that may leave this node now. One without a lane has nothing to keep.
+  var endedServices: [String] {
+    state.withLock { state in
+      guard state.isRunning, !state.isStopping else { return [] }
+      return state.settings.ending.filter { state.lanes[$0]?.hasEnded ?? true }.sorted()
     }
   }
 
@@ -36,6 +55,7 @@ extension ServicesKeeper {
   package func isHandedOver(_ document: AcceptedDocument) -> Bool {
     let questions = state.withLock { state in
       state.settings.services.compactMap { service -> (String, ServiceMessage)? in
+        if state.settings.ending.contains(service.name) { return nil }
         let lists = Self.lists(state)
         if state.transfers[service.name]?.ballot != document.ballot || state.transfers[service.name]?.lists != lists {
           state.transfers[service.name] = RecordTransfer(lists, document.ballot)
@@ -79,7 +99,7 @@ extension ServiceMessage {
   /// It counts for a majority.
   fileprivate var isVote: Bool {
     switch self {
-    case .sealed, .written, .known, .kept: true
+    case .sealed, .written, .known, .kept, .removed: true
     default: false
     }
   }

@@ -18,6 +18,8 @@ package final class ServicesKeeper: Sendable {
     package var node: NodeName
     package var members: [MemberConfiguration]
     package var services: [ServiceConfiguration]
+    /// Those of `services` that the configuration no longer has.
+    var ending: Set<String> = []
     var keyID: UInt32 = 0
 
     package init(node: NodeName, members: [MemberConfiguration], services: [ServiceConfiguration]) {
@@ -26,9 +28,9 @@ package final class ServicesKeeper: Sendable {
       self.services = services
     }
 
-    init(_ plan: ClusterPlan) {
-      self.init(node: plan.node, members: plan.cluster.members, services: plan.services)
-      keyID = plan.keyID
+    init(_ plan: ClusterPlan, _ lists: ServiceRoster.Lists) {
+      self.init(node: plan.node, members: plan.cluster.members, services: lists.all)
+      (ending, keyID) = (Set(lists.ending.map(\.name)), plan.keyID)
     }
   }
 
@@ -90,10 +92,12 @@ package final class ServicesKeeper: Sendable {
   // MARK: What changes
 
   /// Begins with what was told so far.
-  package func start() {
+  /// - Parameter returning: the previous agent has voted for the end of these services, and the configuration has them again.
+  package func start(returning: [String] = []) {
     state.withLock { state in
       state.isRunning = true
-      for error in ServiceStore.noteRemovals(in: directory, keeping: state.settings.services.map(\.name)) {
+      let kept: [String] = state.settings.services.map(\.name).filter { !returning.contains($0) }
+      for error in ServiceStore.noteRemovals(in: directory, keeping: kept) {
         around.record("warning", state.settings.node.text, "cannot retire the record of a removed service: \(error)")
       }
       settle(&state)
@@ -167,13 +171,11 @@ package final class ServicesKeeper: Sendable {
     lane(service)?.post(.choose(node, acceptsLoss: acceptsLoss))
   }
 
+  func setMembersWithout(_ lacks: [NodeName: Bool], of service: String) { lane(service)?.post(.membersWithout(lacks)) }
+
   func replaceSecret(of service: String, by secret: String) { lane(service)?.post(.replaceSecret(secret)) }
 
   func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
-
-  func announceRemoval(of service: String, until end: Instant) { lane(service)?.renounce(until: end, isRemoving: true) }
-
-  func renounce(_ service: String, until end: Instant) { lane(service)?.renounce(until: end, isRemoving: false) }
 
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
 
@@ -197,11 +199,19 @@ package final class ServicesKeeper: Sendable {
     state.faults = [:]
     for service in settings.services {
       var setup = Self.setup(of: service, settings.members, Self.lists(state))
+      let isEnding: Bool = settings.ending.contains(service.name)
       do {
         if let lane = state.lanes[service.name] {
           let isSame = state.made[service.name] == service && state.madeFor == settings.members
           lane.take(setup, hooks: isSame ? nil : try makeHooks(service, settings.members))
+          lane.post(.removing(isEnding))
           state.made[service.name] = service
+          continue
+        }
+        if !isEnding,
+          let old = settings.services.first(where: { settings.ending.contains($0.name) && service.takesOver(from: $0) })
+        {
+          state.faults[service.name] = "service \(service.name) waits on this node until service \(old.name) has ended"
           continue
         }
         setup.secret = PasswordController.drawPassword(keyID: settings.keyID)
@@ -214,6 +224,7 @@ package final class ServicesKeeper: Sendable {
           after: previous, around,
           send: { [weak self, name = service.name] in self?.send($0, of: name, to: $1) })
         state.lanes[service.name] = lane
+        if isEnding { lane.post(.removing(true)) }
         if state.isStopping { lane.post(.stopping) }
         lane.start()
         lane.post(.drainedMembers(state.drainedMembers))
@@ -241,8 +252,6 @@ package final class ServicesKeeper: Sendable {
     setup.every = service.every
     // A replica may need its running hook, a `demote` and a `follow`, and a check after two of them.
     setup.reportTimeout = service.timeout * 4 + service.demoteTimeout
-    // A voter that has just started grants no lease for 5/4 of its length.
-    setup.startGracePeriod = max(setup.startGracePeriod, service.lease * 3)
     func priority(_ node: NodeName) -> UInt16 {
       Preference.priority(vip: LeasedService.slotName(of: service.name), node: node, prefer: service.prefer)
     }

@@ -15,7 +15,7 @@ import Testing
     stage.look(idle)
     stage.tell(.leaseGained)
     stage.look(idle)
-    stage.answer("n3", idle)
+    for name in ["n1", "n3"] { stage.answer(name, idle) }
     stage.write("n3")
     stage.end()
     stage.look(CopyReport(role: .leader, history: .withoutData(stage.term)))

@@ -30,15 +30,16 @@ final class UnitGuard: AgentPart {
   }
 
   private let context: FeatureContext
+  private let roster: ServiceRoster
   private let state: Mutex<State> = Mutex(State())
   private let queue: DispatchQueue = DispatchQueue(label: "guard of units")
 
-  init(_ context: FeatureContext) { self.context = context }
+  init(_ context: FeatureContext, roster: ServiceRoster) { (self.context, self.roster) = (context, roster) }
 
-  func start(_ agent: any RunningAgent) { updateIfDue(context.board.configuration.services) }
+  func start(_ agent: any RunningAgent) { updateIfDue(context.cluster == nil ? [] : roster.lists.all) }
 
   func step(_ step: inout ClusterStep) {
-    let services: [ServiceConfiguration] = context.cluster?.plan.services ?? []
+    let services: [ServiceConfiguration] = roster.lists.all
     for service in services where service.kind == .unit {
       mark(of: service).setPaused(step.intents.pauses[service.name] != nil)
     }
