@@ -24,7 +24,7 @@ package enum RiskVerdict: Equatable, Sendable {
 package enum RiskKind: CaseIterable, Sendable {
   case poolEmptied, overrideLost, addressInUse, cloudUnreadable, addressMissing, serviceBroken, serviceUnready,
     endpointBroken, endpointMoved, trafficInterrupted, sharesReset, memberDropped, keyDropped, fileEmptied,
-    accessRuleVoid, serviceRenamed, programExposed,
+    accessRuleVoid, serviceRenamed, vipLosesService, programExposed,
     filesUnusable, filesOutdated, certificateLost, trustLost, holderUnreachable, remembered, runUnderWay, runLost
   case drainLimit, noSuccessor, noMajority, lastServer, memberUnaware, successorFaulty, successorCutOff, siteWorse,
     tunnelBroken, sharedTunnelBroken, connectionsReset, someConnectionsReset, leaderLacks, successorInDoubt,
@@ -82,8 +82,12 @@ package enum RiskKind: CaseIterable, Sendable {
         refuses: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .serviceUnready:
       Row(
-        "Such a change affects a new or paused service, PostgreSQL refuses new `settings`, or a VIP loses its service.",
+        "Such a change affects a new or paused service, or PostgreSQL refuses new `settings`.",
         warns: [.apply, .applyWithoutTrial, .rollback, .reload])
+    case .vipLosesService:
+      Row(
+        "A VIP no longer follows a service with replicas, so it may move to a replica.",
+        needsForce: [.apply, .applyWithoutTrial, .rollback, .reload])
     case .endpointBroken:
       Row(
         "An open port loses TLS, or a listener leaves all VIPs.",

@@ -59,7 +59,7 @@ extension ServiceCoordinator {
       else { continue }
       risks.append(
         Risk(
-          .serviceUnready,
+          .vipLosesService,
           "the VIP \(vip) no longer follows the leader of \(old.name), and may move to a read-only replica",
           remedy: "remove the VIP too, or give it `requires` that only the primary meets"))
     }
