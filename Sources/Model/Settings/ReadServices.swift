@@ -268,8 +268,8 @@ extension Reader {
     }
     if service.ports.isEmpty {
       warnings.append(
-        "service \"\(service.name)\" has no `ports`, so Afloat cannot stop clients from connecting to a former leader (add `ports`; "
-          + "pg_lsclusters shows the port)"
+        "service \"\(service.name)\" has no `ports`, so Afloat blocks the port that its cluster has at each start or reload "
+          + "(add `ports` to let pools and probes use it too; pg_lsclusters shows the port)"
       )
     }
     return warnings

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Dispatch
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -121,6 +122,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   func prepare(_ reload: inout Reload) async throws -> PreparedReload? {
     guard !services.isStopping else { throw Refusal(.unavailable, "the agent is stopping") }
+    reload.plan = await withCheckedContinuation { [plan = reload.plan, all = reload.configuration.services] done in
+      DispatchQueue.global().async {
+        var plan: SupervisorPlan = plan
+        plan.fenceDatabases(of: all)
+        done.resume(returning: plan)
+      }
+    }
     for service in reload.before.services where service.kind == .postgresql {
       guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
       else { continue }

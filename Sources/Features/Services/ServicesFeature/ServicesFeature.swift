@@ -11,6 +11,7 @@ package enum ServicesFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
     let roster: ServiceRoster = ServiceRoster(directory: start.stateDirectory, configured: start.configuration.services)
     start.plan.keep(roster.lists.ending)
+    start.plan.fenceDatabases(of: roster.lists.all)
     let kept: [ServiceConfiguration] = start.plan.elector == nil ? [] : roster.lists.all
     let clusters: [String] = kept.filter { $0.kind == .postgresql }.map(\.cluster)
     return { context in
