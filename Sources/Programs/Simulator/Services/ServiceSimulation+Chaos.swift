@@ -12,6 +12,7 @@ extension ServiceSimulation {
     for _ in 0..<3 { replicate(pickDatabase()) }
     if random.chance(1, in: 3) { write(pickDatabase()) }
     spreadPause()
+    checkLeaselessPrimaries()
     if isHealed { grantAsVotersWould() } else { chaos() }
   }
 
@@ -158,6 +159,7 @@ extension ServiceSimulation {
     let term = leadership.registered.stamp.term
     if let newest, newest.term > term { return }
     newest = (term, node)
+    checkUnfencedPrimary()
     let has = Set(database.log.map(\.number))
     let missing = excuse(known.subtracting(has), of: node)
     if !missing.isEmpty { fail("n\(node + 1) leads without \(missing.sorted().prefix(5))") }

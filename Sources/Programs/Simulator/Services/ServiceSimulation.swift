@@ -50,6 +50,7 @@ package struct ServiceTotals: Hashable, Sendable {
   package var restores = 0
   package var recoveries: Int = 0
   package var removals = 0
+  package var renames: Int = 0
   package var questions = 0
   package var startsByHand: Int = 0
   /// Of `resume --from` during a pause: how often the node led, and how often the pause stayed.
@@ -70,6 +71,7 @@ package struct ServiceTotals: Hashable, Sendable {
     restores += other.restores
     recoveries += other.recoveries
     removals += other.removals
+    renames += other.renames
     questions += other.questions
     startsByHand += other.startsByHand
     resumes += other.resumes
@@ -79,7 +81,7 @@ package struct ServiceTotals: Hashable, Sendable {
   package var line: String {
     "histories \(histories): writes \(writes), acknowledged \(acknowledged), promotions \(promotions), gates opened "
       + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes), restores \(restores), "
-      + "removals \(removals), starts by hand \(startsByHand), questions about work by hand \(questions), "
+      + "removals \(removals), renames \(renames), starts by hand \(startsByHand), questions about work by hand \(questions), "
       + "resumes \(resumes), kept pauses \(keptPauses), recoveries \(recoveries)"
   }
 }
@@ -119,6 +121,7 @@ struct ServiceHost {
   var floor = 0
   var stands = false
   var hasLease = false
+  var account: LeaseAccount = LeaseAccount()
   /// Counts starts of the agent, so that answers to an earlier one are dropped.
   var run = 0
   /// Counts starts of the machine: an agent that starts beside a stopped database has been through one.
@@ -172,6 +175,9 @@ package struct ServiceSimulation {
     service.retry = .milliseconds(10)
     service.patience = .milliseconds(400)
     if setup.seed % 4 == 0 { (service.order, service.failback) = (service.databases, .milliseconds(100)) }
+    service.reportTimeout = .seconds(1)
+    // With the usual grace period, two primaries run side by side for most of a chaos.
+    if setup.seed % 13 < 7 { (service.gracePeriod, service.startGracePeriod) = (.milliseconds(160), .milliseconds(800)) }
     service.comparisonTimeout = .seconds(2)
     service.marksEachStart = setup.seed % 3 != 0
     if setup.seed % 7 == 0, databases > 2 {
@@ -211,6 +217,7 @@ package struct ServiceSimulation {
     // A failback would let another node lead, and then the replicas no longer blame the restored one.
     if service.failback == nil { restoreAfterPowerCut() }
     workByHand()
+    if setup.seed % 4 == 1 { return removeOneByOne() }
     resumeAfterRestore()
     if service.failback != nil { recoverFromLostMajority() }
   }
@@ -266,7 +273,9 @@ package struct ServiceSimulation {
     case .wake(let node, let generation) where hosts[node].generation == generation: tell(node, .tick)
     case .wake: break
     case .arrive(let message, let from, let to):
-      if isConnected(from, to) { tell(to, .message(message, from: hosts[from].name)) }
+      guard isConnected(from, to) else { break }
+      answerAfterEnd(message, from: from, to: to)
+      tell(to, .message(message, from: hosts[from].name))
     case .act(let hook, let node, let run): act(hook, node, run)
     case .finish(let hook, let outcome, let report, let node, let run) where hosts[node].run == run:
       tell(node, .hookEnded(hook, outcome, report))
@@ -290,6 +299,7 @@ package struct ServiceSimulation {
   func isConnected(_ from: Int, _ to: Int) -> Bool { cut[from] >> UInt64(to) & 1 == 0 }
 
   mutating func start(_ node: Int) {
+    guard !hosts[node].account.hasEnded else { return }
     hosts[node].run += 1
     if hosts[node].database?.role == .stopped { hosts[node].boot += 1 }
     var disk = hosts[node].disk
@@ -305,7 +315,8 @@ package struct ServiceSimulation {
       isPaused: hosts[node].pause.isPaused, faults: faults)
     hosts[node].stands = false
     note("n\(node + 1) starts")
-    tell(node, .tick)
+    hosts[node].account.unwatchedAt = now
+    tell(node, .removing(hosts[node].account.hasRemoved))
   }
 
   mutating func tell(_ node: Int, _ event: ServiceEvent) {
@@ -315,6 +326,7 @@ package struct ServiceSimulation {
       carryOut(effect, node)
       killIfDue(after: effect, of: node)
     }
+    endIfDue(node)
     guard let service = hosts[node].service else { return }
     hosts[node].generation += 1
     guard service.wakeAt < .distantFuture else { return }

@@ -7,7 +7,7 @@ internal import Primitives
 internal import Services
 
 package struct UnitSimulation {
-  private struct Host {
+  struct Host {
     var name: NodeName
     /// Nil while the agent is down.
     var service: ServiceNode?
@@ -23,10 +23,14 @@ package struct UnitSimulation {
     var generation = 0
     /// When the agent hears the newest of its lease: in order.
     var toldAt: Int64 = 0
+    var hasRemoved: Bool = false
+    var hasEnded: Bool = false
+    /// The votes about the service's former name. Nil until this node has the new one.
+    var formerDisk: RecordVoter?
   }
-  private enum Event {
+  enum Event {
     case wake(Int, generation: Int)
-    case arrive(ServiceMessage, from: Int, to: Int)
+    case arrive(ServiceMessage, from: Int, to: Int, isRenamed: Bool)
     case act(Hook, Int, hook: Int)
     case finish(Hook, HookOutcome, CopyReport?, Int, hook: Int)
     case leaseGained(Int, lease: Int)
@@ -38,21 +42,21 @@ package struct UnitSimulation {
   /// How long a hook may hang: much longer than the service may take to end.
   private static let hang: Int64 = 5_000_000_000
 
-  private let setup: ServiceSimulationSetup
-  private var random: SeededRandom
-  private var service: ServiceSetup
-  private var hosts: [Host] = []
-  private var queue = EventQueue<Event>()
-  private var now: Int64 = 0
-  private var isHealed = true
-  private var cut: [UInt64]
+  let setup: ServiceSimulationSetup
+  var random: SeededRandom
+  var service: ServiceSetup
+  var hosts: [Host] = []
+  var queue = EventQueue<Event>()
+  var now: Int64 = 0
+  var isHealed = true
+  var cut: [UInt64]
   private var loss: UInt64 = 0
-  private var holder: Int?
+  var holder: Int?
   private var lease = 0
   /// The node to which the last holder has handed the lease.
   private var wanted: (node: Int?, until: Int64) = (nil, 0)
-  private var totals = ServiceTotals()
-  private var violation: String?
+  var totals = ServiceTotals()
+  var violation: String?
   private var log: [String] = []
 
   package static func run(_ setup: ServiceSimulationSetup) -> ServiceOutcome {
@@ -72,6 +76,7 @@ package struct UnitSimulation {
     service.endsWithin = .milliseconds(1_500)
     service.every = .milliseconds(50)
     service.retry = .milliseconds(10)
+    service.reportTimeout = .seconds(2)
     service.patience = .milliseconds(400)
     cut = Array(repeating: 0, count: count)
     hosts = names.map { Host(name: $0) }
@@ -87,25 +92,35 @@ package struct UnitSimulation {
         note("--- chaos")
         go(for: 4_000_000_000)
       }
-      note("--- heal")
-      isHealed = true
-      cut = cut.map { _ in 0 }
-      loss = 0
-      for node in hosts.indices { start(node) }
-      for _ in 0..<60 where violation == nil {
-        go(for: 250_000_000)
-        if isWell { break }
-      }
-      let state = hosts.map { "\($0.name) \($0.service?.shortage?.words ?? "")" }
-      if !isWell { fail("no leader after 15 s: \(state)") }
+      heal()
+      waitForLeader()
     }
+    changeConfigurations()
+    loseMachines()
+  }
+
+  mutating func heal() {
+    note("--- heal")
+    isHealed = true
+    cut = cut.map { _ in 0 }
+    loss = 0
+    for node in hosts.indices { start(node) }
+  }
+
+  mutating func waitForLeader() {
+    for _ in 0..<60 where violation == nil {
+      go(for: 250_000_000)
+      if isWell { break }
+    }
+    let state = hosts.map { "\($0.name) \($0.service?.shortage?.words ?? "")" }
+    if !isWell { fail("no leader after 15 s: \(state)") }
   }
 
   private var isWell: Bool {
     hosts.count(where: \.isOpen) == 1 && hosts.allSatisfy { $0.isOpen == ($0.runs != nil) }
   }
 
-  private mutating func go(for length: Int64) {
+  mutating func go(for length: Int64) {
     let end = now + length
     while violation == nil, let (time, event) = queue.pop() {
       now = time
@@ -117,8 +132,8 @@ package struct UnitSimulation {
   private mutating func handle(_ event: Event) {
     switch event {
     case .wake(let node, let generation): if hosts[node].generation == generation { tell(node, .tick) }
-    case .arrive(let message, let from, let to):
-      if cut[from] >> UInt64(to) & 1 == 0 { tell(to, .message(message, from: hosts[from].name)) }
+    case .arrive(let message, let from, let to, let isRenamed):
+      if cut[from] >> UInt64(to) & 1 == 0 { deliver(message, from: from, to: to, isRenamed: isRenamed) }
     case .act(let hook, let node, let number): if hosts[node].hook == number { act(hook, node) }
     case .finish(let hook, let outcome, let report, let node, let number):
       if hosts[node].hook == number { tell(node, .hookEnded(hook, outcome, report)) }
@@ -151,7 +166,7 @@ package struct UnitSimulation {
   }
 
   /// The agent hears of it later, and the next holder may be there before.
-  private mutating func revoke() {
+  mutating func revoke() {
     guard let node = holder else { return }
     holder = nil
     hosts[node].isOpen = false
@@ -197,7 +212,7 @@ package struct UnitSimulation {
   }
 
   /// Units that the agent has started go on.
-  private mutating func stopAgent(_ node: Int, for length: UInt64) {
+  mutating func stopAgent(_ node: Int, for length: UInt64) {
     guard hosts[node].service != nil else { return }
     note("n\(node + 1)'s agent dies")
     totals.crashes += 1
@@ -211,19 +226,22 @@ package struct UnitSimulation {
 
   // MARK: Nodes
 
-  private mutating func start(_ node: Int) {
+  mutating func start(_ node: Int) {
+    guard !hosts[node].hasEnded else { return }
     if hosts[node].service == nil {
       hosts[node].start += 1
       hosts[node].service = ServiceNode(hosts[node].name, service, voter: hosts[node].disk, faults: setup.faults)
       note("n\(node + 1) starts")
+      if hosts[node].hasRemoved { tell(node, .removing(true)) }
     }
     tell(node, isHealed ? .draining(false) : .tick)
   }
 
-  private mutating func tell(_ node: Int, _ event: ServiceEvent) {
+  mutating func tell(_ node: Int, _ event: ServiceEvent) {
     guard violation == nil, hosts[node].service != nil else { return }
     let effects = hosts[node].service!.handle(event, now: Instant(nanoseconds: now))
     for effect in effects { carryOut(effect, node) }
+    endIfDue(node)
     guard let service = hosts[node].service else { return }
     hosts[node].generation += 1
     guard service.wakeAt < .distantFuture else { return }
@@ -236,7 +254,9 @@ package struct UnitSimulation {
     case .remember: break
     case .send(let message, let name):
       guard random.below(1000) >= loss, let to = hosts.firstIndex(where: { $0.name == name }) else { return }
-      queue.push(at: now + 50_000 + Int64(random.below(1_000_000)), .arrive(message, from: node, to: to))
+      queue.push(
+        at: now + 50_000 + Int64(random.below(1_000_000)),
+        .arrive(message, from: node, to: to, isRenamed: hosts[node].formerDisk != nil))
     case .run(let hook):
       hosts[node].hook += 1
       if hook != .check { note("n\(node + 1) \(hook)") }
@@ -282,8 +302,7 @@ package struct UnitSimulation {
     case .promote(let term) where hasEffect:
       totals.promotions += 1
       hosts[node].runs = term
-      let running = hosts.filter { $0.runs != nil }.map(\.name.text)
-      if running.count > 1 { fail("it runs on \(running.joined(separator: " and "))") }
+      checkRunsOnce()
     case .demote where hasEffect: hosts[node].runs = nil
     default: break
     }
@@ -294,11 +313,16 @@ package struct UnitSimulation {
       .finish(hook, isLost ? .retry : .done, hook == .check && !isLost ? report : nil, node, hook: hosts[node].hook))
   }
 
-  private mutating func note(_ text: @autoclosure () -> String) {
+  mutating func checkRunsOnce() {
+    let running = hosts.filter { $0.runs != nil }.map(\.name.text)
+    if running.count > 1 { fail("it runs on \(running.joined(separator: " and "))") }
+  }
+
+  mutating func note(_ text: @autoclosure () -> String) {
     if setup.keepsLog { log.append("\(now / 1_000) \(text())") }
   }
 
-  private mutating func fail(_ what: String) {
+  mutating func fail(_ what: String) {
     guard violation == nil else { return }
     violation = "seed \(setup.seed), \(now / 1_000) us: \(what)"
     note("FAILED \(what)")
