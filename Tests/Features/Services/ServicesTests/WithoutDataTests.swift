@@ -32,7 +32,7 @@ import Testing
 
   private func leader() -> Stage {
     var stage = candidate()
-    stage.answer("n3", Self.idle)
+    for name in ["n1", "n3"] { stage.answer(name, Self.idle) }
     stage.write("n3")
     stage.end()
     stage.look(Self.runs(stage.term))
@@ -40,10 +40,12 @@ import Testing
     return stage
   }
 
-  @Test func `starts with a majority, after that knows where`() {
+  @Test func `starts once every member has reported, and a majority knows where`() {
     var stage = candidate()
     #expect(stage.hook == nil)
     stage.answer("n3", Self.idle)
+    #expect(stage.node.shortage == .members([node("n1")]))
+    stage.answer("n1", Self.idle)
     #expect(stage.hook == nil, "nobody else knows yet that it runs here")
     stage.write("n3")
     #expect(stage.hook == .promote(stage.term!))
