@@ -101,11 +101,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       }
       seen.withLock { $0.stopError = killed?.stopError }
     }
-    return await services.handOver { service in
+    let isFree: Bool = await services.handOver { service in
       let others = members.filter { $0.alive && $0.name != plan.node }.map(\.name)
       return reportedViews(of: service).filter { others.contains($0) && ($1.isFit || $1.phase != .following) }.map(
         \.value)
     }
+    await giveUpPrimariesAtUninstall()
+    return isFree
   }
 
   var stopError: String? { seen.withLock { $0.stopError } }

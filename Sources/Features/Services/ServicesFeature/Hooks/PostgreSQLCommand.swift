@@ -15,7 +15,7 @@ enum PostgreSQLCommand {
 
     """
   /// The package's script makes this file before it stops the agent for the last time.
-  private static let uninstallMark: String = "/run/afloat-postgresql.uninstall"
+  static let uninstallMark: String = "/run/afloat-postgresql.uninstall"
 
   /// Nil if the arguments are those of another program. Otherwise the exit status.
   static func run(_ arguments: [String]) -> Int32? {
