@@ -49,3 +49,6 @@ def test_pools_follow_the_roles_and_only_replicas_are_open(stage):
     recovering = system.ask("select pg_is_in_recovery()", f"host={second.host.address}").stdout.strip()
     with invariant():
         assert recovering != "f"
+    # No gate keeps the programs on that machine from a primary.
+    system.wait(lambda: system.sql(second, "select pg_is_in_recovery()", check=False) == "t", "the demotion of the cut-off primary")
+    assert "received fast shutdown request" in second.path("/var/log/postgresql/postgresql-15-main.log").read_text()

@@ -1,6 +1,7 @@
 """Only Afloat makes a primary. It lets its leader go in a pause, and when the service or the package is removed."""
 
 import json
+import time
 
 import pytest
 
@@ -11,6 +12,7 @@ from support.postgresql.database_steps import LOCAL_WRITER
 from support.postgresql.database_untouched import UntouchedTable
 
 FILE = "/etc/afloat/afloat.yaml"
+STARTED = "select pg_postmaster_start_time()"
 # Messages of 56 and 64 bytes bring the WAL to 8 bytes before the end of a page.
 FILL_PAGE = """do $$ declare room int; begin for attempt in 1..2000 loop
     room := 8192 - (pg_current_wal_insert_lsn() - '0/0') % 8192;
@@ -100,21 +102,47 @@ def test_a_commit_by_hand_that_begins_at_the_end_of_a_wal_page_needs_consent(sys
     system.wait_until_ok()
 
 
+def test_a_primary_outlasts_its_agents_restart_and_a_pause_but_not_the_loss_of_the_majority(system):
+    leader = system.wait_until_ok()
+    replicas = system.others(leader)
+    system.configure(f"members: {{{', '.join(f'{one.name}: {{promote: no}}' for one in replicas)}}}")
+    system.wait_until_ok()
+    start = system.sql(leader, STARTED)
+    leader.run("systemctl", "restart", "afloat")
+    assert system.wait_until_ok() is leader
+    leader.run("afloat", "pause", "db")
+    at_once(lambda one: one.run("systemctl", "stop", "afloat"), replicas)
+    # The lease and the grace period end well within this time.
+    time.sleep(5)
+    assert system.sql(leader, STARTED) == start
+    at_once(lambda one: one.run("systemctl", "start", "afloat"), replicas)
+    leader.run("afloat", "resume", "db")
+    assert system.wait_until_ok() is leader and system.sql(leader, STARTED) == start
+
+    at_once(lambda one: one.run("systemctl", "stop", "afloat"), replicas)
+    system.wait(lambda: is_standby(system, leader), "the demotion")
+    at_once(lambda one: one.run("systemctl", "start", "afloat"), replicas)
+    assert system.wait_until_ok() is leader
+
+
 def test_the_last_leader_stops_with_its_agent_and_goes_on_without_its_service(system):
     leader = system.wait_until_ok()
-    at_once(lambda one: one.run("systemctl", "stop", "afloat"), system.others(leader))
+    system.configure(f"members: {{{', '.join(f'{one.name}: {{promote: no}}' for one in system.others(leader))}}}")
     leader.run("systemctl", "stop", "afloat")
     system.wait(lambda: not leader.path(f"{DATA}/postmaster.pid").exists(), "the end of the primary")
     leader.run("systemctl", "restart", UNIT)
     with invariant():
         assert is_standby(system, leader)
     at_once(lambda one: one.run("systemctl", "start", "afloat"), system.machines)
+    system.wait_until_ok()
+    system.configure("")
 
     leader = system.wait_until_ok()
     full = leader.path(FILE).read_text()
     leader.path(FILE).write_text(full[:full.index("services:")])
-    warned = leader.run("afloat", "reload", "--check", check=False)
-    assert "may move to a read-only replica" in warned.stdout + warned.stderr
+    assert "may move to a read-only replica" in leader.run("afloat", "reload", check=False).stderr
+    leader.path(FILE).write_text(full.replace("services:\n  db:", "services:\n  orders:"))
+    assert "would take the PostgreSQL cluster" in leader.run("afloat", "reload", "--force", check=False).stderr
     for machine in [*system.others(leader), leader]:
         machine.path(FILE).write_text(full[:full.index("vips:")])
         machine.run("afloat", "reload", "--force")
@@ -128,8 +156,9 @@ def test_the_last_leader_stops_with_its_agent_and_goes_on_without_its_service(sy
     system.wait_until_ok()
 
 
-def test_the_leader_goes_on_without_the_package(system):
+def test_a_paused_leader_goes_on_without_the_package(system):
     leader = system.wait_until_ok()
+    leader.run("afloat", "pause", "db")
     for replica in system.others(leader):
         assert "pg_ctlcluster 15 main promote" in replica.run("dpkg", "--remove", "afloat").stderr
     assert "starts as a primary" in leader.run("dpkg", "--remove", "afloat").stderr

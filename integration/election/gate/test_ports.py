@@ -1,4 +1,4 @@
-"""The ports of a stateful service: clients reach them on the leader only, members everywhere, whatever becomes of the processes."""
+"""The ports of a stateful service: clients reach them on the leader only, members on standbys too, whatever becomes of the processes."""
 
 import os
 import signal
@@ -58,7 +58,7 @@ def test_a_leader_whose_agent_is_killed_stays_shut_until_somebody_removes_the_le
     old.process.wait(10)
     wait_until(lambda: [one for one in leaders(cluster, client) if one is not old], 30, "another leader")
     with invariant():
-        assert not reaches(client, old.host)
+        assert not any(reaches(host, old.host) for host in [client, *cluster.lan.nodes] if host is not old.host)
     command = [os.path.join(executables(), "afloat"), "agent", "--remove-leftovers", "--run-dir", old.directory + "/run"]
     # As systemd calls it before it starts the agent again.
     old.host.run(*command, env=dict(os.environ, SERVICE_RESULT="signal"))

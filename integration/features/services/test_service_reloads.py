@@ -81,28 +81,42 @@ def test_a_service_that_is_removed_and_added_during_its_promotion_runs_once(clus
     assert running(cluster, tmp_path) == [leader(cluster)]
 
 
-def test_no_member_takes_over_from_a_leader_that_has_removed_the_service(cluster, tmp_path):
+def test_a_service_keeps_its_lease_until_a_majority_has_removed_it(cluster, tmp_path):
     first = leader(cluster)
     others = [agent for agent in cluster.agents if agent is not first]
 
-    def reload(text):
-        first.write(text)
-        done = first.afloat("reload")
-        assert done.returncode == 0, done.stdout + done.stderr
+    def reload(agent, text):
+        agent.write(text)
+        return agent.afloat("reload")
 
-    reload(cluster.configuration(extra=[]))
-    wait_until(lambda: "may still run the service" in others[0].afloat("services").stdout, 10, "the reason")
-    # A successor would stand well within this time, and wait for the old leader only after that.
-    time.sleep(4)
+    def is_ending(agent):
+        return "service_ending" in [one["code"] for one in (agent.query("status") or {}).get("conditions", [])]
+
+    refused = reload(first, cluster.configuration().replace("  job:", "  task:"))
+    assert refused.returncode != 0 and "first remove service job" in refused.stderr, refused
+    assert reload(first, cluster.configuration(extra=[])).returncode == 0
+    wait_until(lambda: is_ending(first), 10, "the condition")
+    # A successor would stand well within this time.
+    time.sleep(2)
     with invariant():
         assert running(cluster, tmp_path) == [first]
-    assert [member["role"] for member in service(others[0])["members"] if member["name"] != first.name] == ["standby"] * 2
-    # The leader's return, and then its failure, must find the standbys ready.
-    reload(cluster.configuration())
-    wait_until(lambda: leader(cluster) and len(successors(leader(cluster))) == 2, 30, "a leader with two standbys")
-    second = leader(cluster)
-    (tmp_path / f"{second.name}.broken").touch()
-    wait_until(lambda: leader(cluster) not in (None, second), 30, "a failover")
+    assert service(others[0])["leader"] == first.name
+
+    # The next agent has only the new file, and must still stop the service for its successor.
+    first.kill()
+    # Another member wins the lease within this time, and then waits 13 s for the service to stop.
+    time.sleep(3)
+    first.start()
+    wait_until(lambda: is_ending(first), 20, "the condition after the restart")
+    second = wait_until(lambda: next((one for one in others if one.name == service(one).get("leader")), None), 30, "a successor")
+    with invariant():
+        assert running(cluster, tmp_path) == [second]
+
+    assert reload(second, cluster.configuration(extra=[])).returncode == 0
+    wait_until(lambda: not is_ending(first) and not is_ending(second), 10, "the end of the service")
+    time.sleep(2)
+    with invariant():
+        assert running(cluster, tmp_path) == [second]
 
 
 def test_services_with_different_leaders_are_removed_together(cluster, tmp_path):
@@ -123,6 +137,7 @@ def test_services_with_different_leaders_are_removed_together(cluster, tmp_path)
     reload_all(cluster.configuration().replace("services:\n", "services:\n" + other))
     wait_until(lambda: running(cluster, folder) == [second], 30, "the second service on its preferred member")
     reload_all(cluster.configuration(extra=[]))
+    wait_until(lambda: not any("service_ending" in str(agent.query("status")) for agent in cluster.agents), 10, "the end of both")
     with invariant():
         assert running(cluster, tmp_path) == [first] and running(cluster, folder) == [second]
 
