@@ -239,7 +239,9 @@ extension ServiceNode {
     if !mayLead, voter.record?.leader != me {
       (report.isFit, report.reason) = (false, "it is configured with `promote: no`")
     }
-    if !mayLeadWhileRemoving(after: voter.record) { (report.isFit, report.reason) = (false, "it has removed the service") }
+    if !mayLeadWhileRemoving(after: voter.record) {
+      (report.isFit, report.reason) = (false, "it has removed the service")
+    }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }
     if term.node != me {
       effects.append(.send(.copy(term, report), to: term.node))

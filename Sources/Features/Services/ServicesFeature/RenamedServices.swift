@@ -31,8 +31,10 @@ enum RenamedServices {
           let taken: String = new.possessions.subtracting(had).intersection(old.possessions).min()
         else { return nil }
         return Risk(
-          .serviceRenamed, "service \(new.name) would take \(taken) from service \(old.name), so two members could run it",
-          remedy: "first remove \(stays ? "it from " : "")service \(old.name) on all members, and then make this change")
+          .serviceRenamed,
+          "service \(new.name) would take \(taken) from service \(old.name), so two members could run it",
+          remedy: "first remove \(stays ? "it from " : "")service \(old.name) on all members, and then make this change"
+        )
       }
     }
   }

@@ -48,7 +48,9 @@ final class ServiceEndings: AgentPart, ClusterReading {
     }
     if case let ended = coordinator.services.endedServices, !ended.isEmpty {
       roster.update(ended: ended) { coordinator.services.take(.init(plan, $0)) }
-      for name in ended { controls.record("service_notice", subject: name, cause: "the service has ended on this node") }
+      for name in ended {
+        controls.record("service_notice", subject: name, cause: "the service has ended on this node")
+      }
     }
     if hasEndedServices { wakeUps.continuation.yield() }
   }

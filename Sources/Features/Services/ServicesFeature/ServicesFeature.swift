@@ -47,7 +47,8 @@ package enum ServicesFeature: Feature {
   package static func review(_ file: inout FileReview) {
     guard file.purpose == .fallback else { return }
     let services: [ServiceConfiguration] = file.loaded.configuration.services
-    let before: [ServiceConfiguration] = ServiceRoster(directory: file.stateDirectory, configured: services).previous.all
+    let before: [ServiceConfiguration] = ServiceRoster(directory: file.stateDirectory, configured: services).previous
+      .all
     file.errors += RenamedServices.risks(from: before, to: services).map { "\($0.cause) (\($0.remedy))" }
   }
 

@@ -97,7 +97,8 @@ extension ServiceSimulation {
   }
 
   mutating func checkUnfencedPrimary() {
-    guard let newest, let node: Int = hosts.firstIndex(where: { $0.account.unfencedTerm.map { $0 < newest.term } ?? false }),
+    guard let newest,
+      let node: Int = hosts.firstIndex(where: { $0.account.unfencedTerm.map { $0 < newest.term } ?? false }),
       node != newest.node
     else { return }
     fail("n\(node + 1) is a primary without a fence, and n\(newest.node + 1) has led after it")
@@ -106,6 +107,7 @@ extension ServiceSimulation {
   /// The agent responds from its disk.
   mutating func answerAfterEnd(_ message: ServiceMessage, from: Int, to: Int) {
     guard hosts[to].account.hasEnded, case .removing = message else { return }
-    queue.push(at: now + delay(upTo: UInt64(lateness)), .arrive(.removed(hosts[to].disk.accepted?.stamp), from: to, to: from))
+    queue.push(
+      at: now + delay(upTo: UInt64(lateness)), .arrive(.removed(hosts[to].disk.accepted?.stamp), from: to, to: from))
   }
 }

@@ -177,7 +177,9 @@ package struct ServiceSimulation {
     if setup.seed % 4 == 0 { (service.order, service.failback) = (service.databases, .milliseconds(100)) }
     service.reportTimeout = .seconds(1)
     // With the usual grace period, two primaries run side by side for most of a chaos.
-    if setup.seed % 13 < 7 { (service.gracePeriod, service.startGracePeriod) = (.milliseconds(160), .milliseconds(800)) }
+    if setup.seed % 13 < 7 {
+      (service.gracePeriod, service.startGracePeriod) = (.milliseconds(160), .milliseconds(800))
+    }
     service.comparisonTimeout = .seconds(2)
     service.marksEachStart = setup.seed % 3 != 0
     if setup.seed % 7 == 0, databases > 2 {

@@ -22,7 +22,8 @@ extension CheckHook {
         try cluster.connectAnew(to: database).ask(statement)
         cluster.session.notify("made the subscription \(name) synchronous, so that a failover loses none of its rows")
       } catch {
-        failure = .tryAgain("a failover would lose rows of a subscription, because \(statement) failed: \(error.reason)")
+        failure = .tryAgain(
+          "a failover would lose rows of a subscription, because \(statement) failed: \(error.reason)")
       }
     }
     if let failure { throw failure }
