@@ -19,7 +19,7 @@ extension MetricsText {
     listeners(figures)
     routes(figures)
     pools(figures)
-    servers(figures)
+    servers(figures, sources.view.balancer?.pools ?? [])
     accessLog(figures.accessLog)
   }
 
@@ -238,7 +238,9 @@ extension MetricsText {
     }
   }
 
-  private mutating func servers(_ figures: BalancerFigures) {
+  private mutating func servers(_ figures: BalancerFigures, _ pools: [PoolStatus]) {
+    let replicas: Set<[String]> = Set(
+      pools.flatMap { pool in pool.servers.filter { $0.state == .down && $0.exclusion == .replica }.map { [pool.name, $0.name] } })
     let all = figures.pools.flatMap { pool in pool.servers.map { (pool: pool.name, server: $0) } }
     typealias Item = (pool: String, server: ServerFigures)
     let labels = { (item: Item) in [("pool", item.pool), ("server", item.server.name)] }
@@ -247,7 +249,8 @@ extension MetricsText {
     }
     each(
       "server_state", .gauge, "The server's state, in the `state` label; always 1.", all,
-      { labels($0) + [("state", $0.server.state.rawValue)] }, { _ in 1 })
+      { labels($0) + [("state", replicas.contains([$0.pool, $0.server.name]) ? "replica" : $0.server.state.rawValue)] },
+      { _ in 1 })
     each("server_weight", .gauge, "The server's effective weight.", all, labels) { $0.server.weight }
     each("server_connections", .gauge, "Requests in flight and open tunnels.", all, labels) { $0.server.connections }
     each("server_requests_total", .counter, "Requests and connections sent to the server.", all, labels) {

@@ -102,7 +102,8 @@ extension Verdict {
     guard let most: Int = sources.configuration.pools.first(where: { $0.name == pool.name })?.mostPassing,
       let servers: [ServerStatus] = sources.view.balancer?.pools.first(where: { $0.name == pool.name })?.servers
     else { return }
-    let passing: [String] = servers.filter { $0.passedAt != nil && $0.state != .maint }.map(\.name)
+    // The balancer reports time zero for a pass under an earlier check.
+    let passing: [String] = servers.filter { $0.passedAt?.nanoseconds ?? 0 != 0 && $0.state != .maint }.map(\.name)
     guard passing.count > most else { return }
     add(
       .tooManyUp, .pool(pool.name),

@@ -56,6 +56,7 @@ struct UnprovenServers: Sendable {
   private func isUnproven(_ server: ServerStatus) -> Bool {
     if server.state == .maint || server.state == .drain || server.weight == 0 { return false }
     if server.exclusion == .agentUnreachable || allowsDown && server.state == .down { return false }
+    if server.exclusion == .replica { return false }
     // The balancer reports time zero for a pass under an earlier check, or at the address of an earlier name.
     return (server.passedAt?.nanoseconds ?? 0) == 0
   }
