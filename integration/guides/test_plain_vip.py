@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from guides.clients import URL, VIP, fetch
-from guides.guide import shell
+from guides.guide import FILE, shell
 from guides.old_pair import HAPROXY, PACKAGES
 from guides.world import settle
 from lab import pki, wait_until
@@ -39,6 +39,7 @@ def name_server_pair(world, guide, address, options=""):
     for machine in (n1, n2):
         shell(machine, f"{DNSMASQ} {options}")
     guide.follow("A name server")
+    assert "{check: dns}" in n1.path(FILE).read_text()
     moves_when_it_stops(n1, n2, "dnsmasq", lambda: name_at(world.client, address))
 
 

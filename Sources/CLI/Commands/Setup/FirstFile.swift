@@ -105,18 +105,22 @@ package struct FirstFile {
       }
       let pool: String =
         servers.isEmpty ? " {members: yes, port: \(port)}    # your application, on each member" : listed.joined()
+      let isKubernetes: Bool = isTCP && port == 6443
+      let check: String =
+        isKubernetes
+        ? Self.kubernetesCheck : "# check: {http: /healthz}              # without it, a server is healthy if it accepts connections"
       return """
         vips:
           web: \(vipEntry(requiring: further.isEmpty ? [] : ["balancer"] + further))
 
         listeners:
-          web: {bind: ["*:\(listener)"], \(isTCP ? "mode: tcp, " : "")pool: app}
+          web: {bind: ["*:\(listener)"], \(isTCP ? "mode: tcp, " : "")pool: app\(isKubernetes ? ", timeouts: {drain: 30s}" : "")}
 
         pools:
           app:
             servers:\(pool)
             timeouts: {connect: 500ms}             # after this, a request tries another \(servers.isEmpty ? "member's application" : "server")
-            # check: {http: /healthz}              # without it, a server is healthy if it accepts connections
+            \(check)
         """
     case .postgresql(let cluster, let port, let rules):
       let lines = """
@@ -136,4 +140,13 @@ package struct FirstFile {
         .joined(separator: "\n")
     }
   }
+}
+
+extension FirstFile {
+  /// An API server accepts connections before it is ready, and without its etcd. Its clients keep their connections for hours.
+  fileprivate static let kubernetesCheck: String = """
+    # An API server without anonymous access responds with 401.
+        check: {http: /readyz, tls: {verify: no}, expect: {status: [200, 401]}, every: 1s, timeout: 3s}
+        on_down: reset
+    """
 }

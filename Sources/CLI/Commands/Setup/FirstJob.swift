@@ -54,9 +54,13 @@ struct FirstJob: ParsableArguments {
     let hasWildcard: Bool = found.contains { receives($0, at: [vip]) }
     let ports: Set<TransportPort> = found.filter { !hasWildcard || $0.number == 53 || receives($0, at: [vip]) }
       .subtracting(followedPorts)
+    // A hung name server keeps its process and its port.
+    let servesNames: Bool =
+      ports.union(followedPorts).contains(TransportPort(53, isUDP: true))
+      && own.first { $0.family == vip.family }.map(ProtocolProbe.isNameServer) == true
     return requirements
       + ports.sorted { ($0.number, $0.description) < ($1.number, $1.description) }.prefix(Self.maximumProbeCount)
-      .map { "{port: \($0), at_vip: yes}" }
+      .map { "{port: \($0), at_vip: yes}" } + (servesNames ? ["{check: dns}"] : [])
   }
 
   /// Programs on the members probably connect to the VIP, as on the control plane of Kubernetes or in a database cluster.

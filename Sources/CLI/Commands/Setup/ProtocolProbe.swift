@@ -1,5 +1,6 @@
 // Tells by a server's first bytes which protocol it speaks.
 
+internal import Control
 internal import Kernel
 internal import Primitives
 
@@ -34,6 +35,23 @@ enum ProtocolProbe {
       var batch: ReplyBatch = ReplyBatch()
       guard poller.wait(timeout: timeout) > 0, batch.receive(from: socket.raw) > 0 else { return false }
       return batch[0].source.address != asked
+    } catch { return false }
+  }
+
+  /// Whether `check: dns` would pass at this address of the machine.
+  static func isNameServer(at address: IPAddress) -> Bool {
+    let server: SocketAddress = SocketAddress(Endpoint(address: address, port: 53))
+    let raw: Int32 = DatagramSocket.connect(to: server)
+    guard raw >= 0 else { return false }
+    defer { StreamSocket.close(raw) }
+    do {
+      let poller: Poller = try Poller(capacity: 1)
+      try poller.add(raw, .read, token: 0)
+      DatagramSocket.send(HealthCheckConfiguration.Kind.dns(name: nil).datagram?.send ?? [], from: raw, to: server)
+      var header: [UInt8] = [0, 0, 0, 0]
+      // The flag of a response must be set, and the code must not be SERVFAIL.
+      return poller.wait(timeout: timeout) > 0 && StreamSocket.receive(raw, &header, 4) == 4 && header[2] & 0x80 != 0
+        && header[3] & 15 != 2
     } catch { return false }
   }
 
