@@ -112,11 +112,11 @@ def is_reset(wire):
     return False
 
 
-def dripping(stage):
+def dripping(stage, listener=""):
     """Three nodes with a server each, and six clients whose answers never end, two on each server."""
     cluster = stage.cluster(
         nodes=3, start=False, extra=[
-            "listeners:", '  web: {bind: ["*:80"], pool: app}', "pools:",
+            "listeners:", f'  web: {{bind: ["*:80"], pool: app{listener}}}', "pools:",
             "  app: {servers: {members: true, port: 8080}, check: none}"])
     servers = [Server(node, drip) for node in cluster.lan.nodes]
     cluster.start()
@@ -155,6 +155,21 @@ def test_a_forced_drain_resets_the_clients_that_are_left_behind_the_gate(stage):
     assert holder.query("status")["drains"][0]["ended"] == 6
     for server in servers:
         server.close()
+
+
+def test_a_listener_ends_long_connections_without_a_deadline(stage):
+    cluster, holder, servers, clients = dripping(stage, ", mode: tcp, timeouts: {drain: 1s}")
+    other, server = next(pair for pair in zip(cluster.agents, servers, strict=True) if pair[0] is not holder)
+    used = len(server.wires)
+    assert 0 < used < 6
+    assert holder.afloat("drain", other.name, timeout=60).returncode == 0
+    left = [client for client in clients if not is_reset(client)]
+    assert len(left) == 6 - used
+    assert holder.afloat("undrain", other.name).returncode == 0
+    assert other.afloat("drain", holder.name, timeout=60).returncode == 0
+    assert all(is_reset(client) for client in left)
+    for one in servers:
+        one.close()
 
 
 def test_a_forced_drain_resets_what_other_nodes_have_on_its_servers_and_nothing_else(stage):

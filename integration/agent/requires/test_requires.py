@@ -1,6 +1,7 @@
 """What a VIP requires of a node: each kind, what happens when it is missing, and what is said of it."""
 
 import os
+import signal
 import socket
 import subprocess
 import time
@@ -83,6 +84,20 @@ def test_where_nobody_has_what_is_required_somebody_holds_it_all_the_same(stage)
     first.kill()
     wait_until(lambda: second in cluster.holders(), 20, "the other to take it")
     assert "ready: it does not exist" in vip(second)["ineligible"]
+
+
+def test_a_hung_name_server_loses_the_vip(stage):
+    cluster = require(stage, "{check: {dns: a.example, every: 200ms}}, {check: dns}", nodes=2)
+    command = ["dnsmasq", "-k", "--conf-file=/dev/null", "--pid-file=", "--no-resolv", "--host-record=a.example,192.0.2.1"]
+    servers = {agent: agent.host.start(*command, log="dnsmasq.log") for agent in cluster.agents}
+    cluster.start()
+    wait_until(lambda: (holder := cluster.agreed()) and len(vip(holder)["eligible"]) == 2, 30, "two that may hold it")
+    first = cluster.holder()
+    servers[first].send_signal(signal.SIGSTOP)
+    cluster.wait_for_holder(other_than=first)
+    assert "check dns on port 53: no response within 1 s" in wait_until(lambda: vip(first).get("ineligible"), 10, "a cause")
+    servers[first].send_signal(signal.SIGCONT)
+    wait_until(lambda: len(vip(first)["eligible"]) == 2, 30, "the recovery")
 
 
 def test_a_port_must_come_to_be_open_at_the_vip(stage):
