@@ -96,7 +96,8 @@ extension Condition.Code {
     case .votersNotAgreed, .formerVoterCounts, .voteNotCounted, .pathFailing, .vipHolderIndirect, .vipHolderIneligible,
       .directFailing, .directServerUnusable, .directServerSilent, .directMTUDiffers, .directPinsLagging, .vipNoStandby,
       .serviceUnknown, .servicePortClosed, .serviceFewReplicas, .serviceMemberProblem, .poolUnreachable, .poolStarting,
-      .poolOnCopies, .serverOutlier, .sideOutlier, .poolErrors, .tooManyUp, .processDown, .processStarting, .hostProblem,
+      .poolOnCopies, .serverOutlier, .sideOutlier, .poolErrors, .tooManyUp, .processDown, .processStarting,
+      .hostProblem,
       .certificatesDiffer, .heartbeatPathLost, .linkBroken, .channelBroken, .passwordsOutdated, .addressListOutdated,
       .accessRuleVoid, .startWouldFail, .versionNotInstalled, .versionConflict, .nodeCannotServe, .coreUnreachable,
       .siteDiffers, .rollingStopped, .vipAddressesDiffer, .vipGroupApart, .hookFailed, .portNotOpen:

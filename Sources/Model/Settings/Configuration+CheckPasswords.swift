@@ -15,11 +15,14 @@ extension Configuration {
         guard (1...Self.maximumCheckPasswordByteCount).contains(line.count), !line.contains(where: { $0 < 32 }),
           let text = String(validating: line, as: UTF8.self)
         else {
-          throw FileFault(cause: "it must hold one line of 1 to \(Self.maximumCheckPasswordByteCount) bytes", isAbsent: false)
+          throw FileFault(
+            cause: "it must hold one line of 1 to \(Self.maximumCheckPasswordByteCount) bytes", isAbsent: false)
         }
         // An agent that starts still uses a file with the wrong mode, or its pool would have no server.
         checkPasswords[path] = text
-        if file.mode & 0o077 != 0 { throw FileFault(cause: "others can read it (run chmod 600 \(path))", isAbsent: false) }
+        if file.mode & 0o077 != 0 {
+          throw FileFault(cause: "others can read it (run chmod 600 \(path))", isAbsent: false)
+        }
       } catch {
         let words: String = "the password file \(path) is not acceptable: \(error.cause)"
         if mustStart || error.isAbsent && mayLackFiles {

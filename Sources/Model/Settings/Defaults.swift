@@ -12,7 +12,9 @@ struct Defaults {
     "timeouts": ["request_head", "idle", "client_body"], "limits": ["head_size", "headers", "body_size", "streams"],
     "tls": ["redirect", "hsts"],
   ]
-  private static let checkKinds = ["http", "tcp", "udp", "script", "grpc", "mysql", "postgresql", "redis", "dns", "galera"]
+  private static let checkKinds = [
+    "http", "tcp", "udp", "script", "grpc", "mysql", "postgresql", "redis", "dns", "galera",
+  ]
   private static let checkTimes = ["every", "timeout", "rise", "fall", "fast", "down"]
 
   var listeners: [YAMLPair] = []
@@ -91,7 +93,8 @@ struct Defaults {
 
   /// Turns a word such as `tcp` into a map, which can merge.
   private static func spellOut(_ check: inout YAMLValue) {
-    guard let word = check.text, ["tcp", "tls", "grpc", "mysql", "postgresql", "redis", "dns", "galera"].contains(word) else { return }
+    guard let word = check.text, ["tcp", "tls", "grpc", "mysql", "postgresql", "redis", "dns", "galera"].contains(word)
+    else { return }
     check.content = .mapping(Set([word == "tls" ? "tcp" : word, word]).sorted().map { yes($0, at: check.position) })
   }
 

@@ -99,7 +99,9 @@ extension Reader {
       check.usesTLS = flag(fields["tls"])
     }
     if check.login?.needsLibrary == true, check.usesTLS == true, let tls = fields["tls"] {
-      add(tls.keyPosition, "\"tls\" has no meaning in a \(name) login", "remove it; the login uses TLS if the server offers it")
+      add(
+        tls.keyPosition, "\"tls\" has no meaning in a \(name) login",
+        "remove it; the login uses TLS if the server offers it")
     }
     if case .udp(_, nil) = kind {
       // A host's ports share one ICMP error a second. Quick retries would use them up, and a closed port would pass.
@@ -125,7 +127,9 @@ extension Reader {
     let labels: [Substring] = field.text?.split(separator: ".") ?? []
     guard let name: String = field.text, name.utf8.count <= 253, !labels.isEmpty, !name.hasPrefix("."),
       name.split(separator: ".", omittingEmptySubsequences: false).dropLast().allSatisfy({ !$0.isEmpty }),
-      labels.allSatisfy({ $0.utf8.count <= 63 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) } })
+      labels.allSatisfy({
+        $0.utf8.count <= 63 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
+      })
     else {
       wrongType(field, "yes or a DNS name", example: "www.example.org")
       return nil

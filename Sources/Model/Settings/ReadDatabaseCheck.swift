@@ -5,7 +5,8 @@ import Primitives
 
 extension Reader {
   private static let passwordExample: String = "file:check.password"
-  private static let sentinelShape: String = "{master: mymaster, at: [192.0.2.21:26379, 192.0.2.22:26379, 192.0.2.23:26379]}"
+  private static let sentinelShape: String =
+    "{master: mymaster, at: [192.0.2.21:26379, 192.0.2.22:26379, 192.0.2.23:26379]}"
 
   func databaseCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
     guard let database = HealthCheckConfiguration.Database(rawValue: field.name) else { return nil }
@@ -15,7 +16,9 @@ extension Reader {
       return nil
     }
     var login: DatabaseLogin = account(database, fields)
-    let meant: [String: String] = ["master": "primary", "writer": "primary", "writable": "primary", "leader": "primary"]
+    let meant: [String: String] = [
+      "master": "primary", "writer": "primary", "writable": "primary", "leader": "primary",
+    ]
     login.role = choice(fields["role"], ["primary": .primary], meant: meant)
     login.databaseName = accountName(fields["database"], "a database", example: "postgres")
     login.sentinels = fields["sentinels"].flatMap(sentinels)
@@ -41,9 +44,12 @@ extension Reader {
   /// The client libraries negotiate TLS inside their protocols, so they cannot reach a server behind a TLS proxy.
   func checkLogin(of pool: PoolConfiguration, at field: Field?) {
     let isSecured: Bool = pool.servers.contains { $0.tls != nil } || pool.discovery?.tls ?? pool.labelled?.tls != nil
-    guard let field, pool.check.login?.needsLibrary == true, isSecured, pool.check.port == nil, pool.check.usesTLS == nil
+    guard let field, pool.check.login?.needsLibrary == true, isSecured, pool.check.port == nil,
+      pool.check.usesTLS == nil
     else { return }
-    add(field.position, "\(field.path) cannot log in through the pool's `tls`", "set the check's `port` to that of the database itself")
+    add(
+      field.position, "\(field.path) cannot log in through the pool's `tls`",
+      "set the check's `port` to that of the database itself")
   }
 
   private func account(_ database: HealthCheckConfiguration.Database, _ fields: Fields) -> DatabaseLogin {
@@ -64,7 +70,9 @@ extension Reader {
   private func checkPassword(_ field: Field) -> DatabaseLogin.Password? {
     guard let text: String = field.text, text.hasPrefix("file:"), text.utf8.count > 5, !text.utf8.contains(0) else {
       // The value may be the password, so the message does not repeat it.
-      add(field.position, "\(field.path) must be file:PATH, not the password itself", "for instance \(Self.passwordExample)")
+      add(
+        field.position, "\(field.path) must be file:PATH, not the password itself",
+        "for instance \(Self.passwordExample)")
       return nil
     }
     let path: String = LoadedConfiguration.resolve(String(text.dropFirst(5)), besides: file)
@@ -73,7 +81,9 @@ extension Reader {
   }
 
   private func sentinels(_ field: Field) -> DatabaseLogin.Sentinels? {
-    guard let fields = self.fields(field, Keys(["master", "at", "password"]), shape: Self.sentinelShape) else { return nil }
+    guard let fields = self.fields(field, Keys(["master", "at", "password"]), shape: Self.sentinelShape) else {
+      return nil
+    }
     let master: String? = required(fields, "master", "the name in `sentinel monitor`") {
       accountName($0, "a master", example: "mymaster")
     }

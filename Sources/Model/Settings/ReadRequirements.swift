@@ -69,14 +69,17 @@ extension Reader {
       return nil
     }
     if named.count > 1, let other = fields[named[1]] {
-      let remedy: String = named == ["port", "check"] ? "move `port` into the check" : "write two entries, one for each"
+      let remedy: String =
+        named == ["port", "check"] ? "move `port` into the check" : "write two entries, one for each"
       add(other.keyPosition, "\(item.path) has both `\(kind)` and `\(named[1])`", remedy)
     }
     for (key, kinds) in Self.requirementOptions where !kinds.contains(kind) {
       guard let option = fields[key] else { continue }
       add(
         option.keyPosition, "\"\(key)\" does not apply to \(kind) requirements",
-        kind == "check" && kinds.contains("unit") ? "move it into the check" : "remove it; it is valid only together with `\(kinds.joined(separator: "` or `"))`")
+        kind == "check" && kinds.contains("unit")
+          ? "move it into the check"
+          : "remove it; it is valid only together with `\(kinds.joined(separator: "` or `"))`")
     }
     let strict = flag(fields["strict"]) ?? false
     return self.kind(kind, value, fields, references).map { Requirement($0, strict: strict) }
@@ -134,16 +137,20 @@ extension Reader {
     let (name, usualPort): (String, UInt16?)
     switch settings.kind {
     case .none, .script:
-      add(field.position, "\(field.path) must be a check over the network", "for a script, write {script: PATH} without `check`")
+      add(
+        field.position, "\(field.path) must be a check over the network",
+        "for a script, write {script: PATH} without `check`")
       return nil
     case .tcp: (name, usualPort) = ("tcp", nil)
     case .udp: (name, usualPort) = ("udp", nil)
     case .grpc: (name, usualPort) = ("grpc", nil)
     case .dns: (name, usualPort) = ("dns", 53)
     // The query may hold a token.
-    case .http(let path, _, _, _): (name, usualPort) = ("http \(path.prefix { $0 != "?" })", settings.usesTLS == true ? 443 : 80)
+    case .http(let path, _, _, _):
+      (name, usualPort) = ("http \(path.prefix { $0 != "?" })", settings.usesTLS == true ? 443 : 80)
     case .database(let database, _): (name, usualPort) = (database.rawValue, ports[database])
-    case .login(let login): (name, usualPort) = (login.role == .synced ? "galera" : login.database.rawValue, ports[login.database])
+    case .login(let login):
+      (name, usualPort) = (login.role == .synced ? "galera" : login.database.rawValue, ports[login.database])
     }
     guard let port: UInt16 = settings.port ?? usualPort else {
       add(field.position, "\(field.path) needs a port", "for instance {check: {tcp: yes, port: 8080}}")

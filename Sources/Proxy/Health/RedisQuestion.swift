@@ -42,7 +42,9 @@ package struct RedisQuestion: Equatable, Sendable {
     switch subject {
     case .life: return line.elementsEqual("+PONG".utf8) ? .success("answered in \(took)") : refusal(line)
     case .role:
-      guard line.first == UInt8(ascii: "$"), let count = UInt32(Excerpt.of(line.dropFirst())) else { return refusal(line) }
+      guard line.first == UInt8(ascii: "$"), let count = UInt32(Excerpt.of(line.dropFirst())) else {
+        return refusal(line)
+      }
       return rest.count < Int(count) + 2 ? nil : role(in: rest.prefix(Int(count)), took: took)
     case .master(let name, let hosts, let port):
       if line.elementsEqual("*-1".utf8) { return .failure("it does not know the master \(name)") }
@@ -59,8 +61,10 @@ package struct RedisQuestion: Equatable, Sendable {
     switch info.value(of: "role") {
     case "master": return .success("master in \(took)")
     case "slave", "replica":
-      let words: String = "it is a replica of \(info.value(of: "master_host") ?? "?"):\(info.value(of: "master_port") ?? "?")"
-      return info.value(of: "master_link_status") == "up" ? .replica(words) : .deposed("\(words), but has no link to it")
+      let words: String =
+        "it is a replica of \(info.value(of: "master_host") ?? "?"):\(info.value(of: "master_port") ?? "?")"
+      return info.value(of: "master_link_status") == "up"
+        ? .replica(words) : .deposed("\(words), but has no link to it")
     default: return refusal(info)
     }
   }

@@ -28,6 +28,7 @@ package struct SentinelVote: Sendable {
     guard case .success(let words) = own else { return own }
     if agreeing >= majority { return .success("\(words), confirmed by the Sentinels") }
     if votes.contains(nil) { return nil }
-    return .failure("only \(agreeing)\(all) name it as the master (\(fault.isEmpty ? "one names \(other)" : "one fails: \(fault)"))")
+    return .failure(
+      "only \(agreeing)\(all) name it as the master (\(fault.isEmpty ? "one names \(other)" : "one fails: \(fault)"))")
   }
 }

@@ -33,7 +33,8 @@ extension HealthProbe {
   func judge(_ ended: Bool, _ now: Instant) -> CheckOutcome? {
     if Self.contains(received[...], expected) { return .success("answered in \(Self.words(now - started))") }
     if !ended { return nil }
-    return received.isEmpty ? .failure("the connection was closed before a response\(stepWords)") : unexpected(received[...])
+    return received.isEmpty
+      ? .failure("the connection was closed before a response\(stepWords)") : unexpected(received[...])
   }
 
   /// Any word that the check sends may be a password, except the command at the start of a step.

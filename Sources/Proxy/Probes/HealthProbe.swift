@@ -60,7 +60,8 @@ package struct HealthProbe {
   package private(set) var status: Int?
 
   package init(
-    _ server: ServerConfiguration, _ pool: PoolConfiguration, _ pattern: BodyPattern? = nil, redis: RedisQuestion? = nil,
+    _ server: ServerConfiguration, _ pool: PoolConfiguration, _ pattern: BodyPattern? = nil,
+    redis: RedisQuestion? = nil,
     scripts: ScriptRuns, sockets: CheckSockets
   ) {
     self.pattern = pattern
@@ -213,7 +214,8 @@ package struct HealthProbe {
     if case .dns(let name) = kind {
       return DNSReply.outcome(of: response, to: message, name: name, took: Self.words(now - started))
     }
-    return Self.contains(response, expected) ? .success("answered in \(Self.words(now - started))") : unexpected(response)
+    return Self.contains(response, expected)
+      ? .success("answered in \(Self.words(now - started))") : unexpected(response)
   }
 
   /// Has `poller` tell under `token` when `advance` has something to do, until `close`; of a script by way of them all.

@@ -45,10 +45,13 @@ struct LibraryLogin: Sendable {
 
   /// Returns the error.
   private func askMySQL(_ rows: inout [UInt8]) -> [UInt8]? {
-    guard let session = afloat_mariadb_open(Int32(clamping: timeout.milliseconds)) else { return Array("out of memory".utf8) }
+    guard let session = afloat_mariadb_open(Int32(clamping: timeout.milliseconds)) else {
+      return Array("out of memory".utf8)
+    }
     defer { afloat_mariadb_close(session) }
     func error() -> [UInt8] { afloat_mariadb_error(session).map(Self.bytes) ?? Array("unexpected response".utf8) }
-    guard afloat_mariadb_connect(session, "\(endpoint.address)", UInt32(endpoint.port), user, login.password?.text ?? "")
+    guard
+      afloat_mariadb_connect(session, "\(endpoint.address)", UInt32(endpoint.port), user, login.password?.text ?? "")
     else { return error() }
     var count: Int = 0
     for statement in role.statements {
@@ -69,14 +72,17 @@ struct LibraryLogin: Sendable {
     // The credentials of the process's own user must not reach the server, and a search for Kerberos tickets may block.
     let settings: KeyValuePairs<String, String> = [
       "host": "\(endpoint.address)", "hostaddr": "\(endpoint.address)", "port": "\(endpoint.port)", "user": user,
-      "password": login.password?.text ?? "", "dbname": login.databaseName ?? "postgres", "application_name": "afloat-check",
+      "password": login.password?.text ?? "", "dbname": login.databaseName ?? "postgres",
+      "application_name": "afloat-check",
       "sslmode": "prefer", "gssencmode": "disable", "passfile": "/dev/null/none", "sslcert": "/dev/null/none",
       "sslrootcert": "/dev/null/none",
     ]
     let keywords: [UnsafePointer<CChar>?] = settings.map { UnsafePointer(strdup($0.key)) } + [nil]
     let values: [UnsafePointer<CChar>?] = settings.map { UnsafePointer(strdup($0.value)) } + [nil]
     defer { for text in keywords + values { free(UnsafeMutablePointer(mutating: text)) } }
-    guard let connection = afloat_pq_connect_within(keywords, values, left()) else { return Array("out of memory".utf8) }
+    guard let connection = afloat_pq_connect_within(keywords, values, left()) else {
+      return Array("out of memory".utf8)
+    }
     defer { afloat_pq_finish(connection) }
     guard afloat_pq_is_connected(connection) == 1 else { return Self.bytes(afloat_pq_error(connection)) }
     for statement in role.statements {

@@ -11,12 +11,14 @@ final class SentinelRound {
 
   /// `tls` is that of the server's own check.
   init(
-    _ sentinels: DatabaseLogin.Sentinels, about server: ServerConfiguration, in pool: PoolConfiguration, tls: ServerTLS?,
+    _ sentinels: DatabaseLogin.Sentinels, about server: ServerConfiguration, in pool: PoolConfiguration,
+    tls: ServerTLS?,
     scripts: ScriptRuns, sockets: CheckSockets
   ) {
     let hosts: [String] = ["\(server.endpoint.address)", server.hostName].compactMap { $0 }
     let question: RedisQuestion = RedisQuestion(
-      .master(sentinels.master, hosts: hosts, port: pool.check.port ?? server.endpoint.port), password: sentinels.password?.text)
+      .master(sentinels.master, hosts: hosts, port: pool.check.port ?? server.endpoint.port),
+      password: sentinels.password?.text)
     var asking: PoolConfiguration = pool
     (asking.check.kind, asking.check.port, asking.check.usesTLS) = (.login(DatabaseLogin(.redis)), nil, tls != nil)
     probes = sentinels.endpoints.map { endpoint in

@@ -19,10 +19,12 @@ import Testing
     var drained = DrainedServers()
     return states.indices.filter { second in
       let server = ServerStatus(
-        name: "s", endpoint: endpoint, state: states[second], weight: 1, connections: connections, requests: 0, failures: 0,
+        name: "s", endpoint: endpoint, state: states[second], weight: 1, connections: connections, requests: 0,
+        failures: 0,
         lastCheck: "")
       let now = Instant(nanoseconds: 0) + .seconds(Int64(second))
-      return !drained.overdue(in: [PoolStatus(name: "app", servers: [server])], of: balancer, switches: [], now: now).isEmpty
+      return !drained.overdue(in: [PoolStatus(name: "app", servers: [server])], of: balancer, switches: [], now: now)
+        .isEmpty
     }
   }
 

@@ -12,7 +12,9 @@ import Testing
     cluster + "vips: {main: {addresses: [192.0.2.100/24], requires: [\(entry)]}}\n"
   }
 
-  private func load(_ text: String, password: String, mode: UInt32 = 0o600, isStart: Bool = false) throws -> Configuration {
+  private func load(_ text: String, password: String, mode: UInt32 = 0o600, isStart: Bool = false) throws
+    -> Configuration
+  {
     try LoadedConfiguration.load(path: "/etc/afloat.yaml", mayLackKeys: true, mayLackPages: isStart) {
       (path: String, _: Int) throws(FileFault) in
       if path == "/etc/afloat.yaml" { return FileContents(bytes: Array(text.utf8), mode: 0o644) }
@@ -25,7 +27,8 @@ import Testing
     ("{mysql: {password: hunter2}}", "must be file:PATH"), ("{mysql: {role: master}}", "did you mean primary"),
     ("{redis: {user: a}}", "needs a password"), ("{galera: yes, tls: yes}", "has no meaning"),
     ("{redis: {sentinels: {master: m, at: []}}}", "list from 1 to 9"), ("{dns: a..example}", "a DNS name"),
-    ("{redis: {sentinels: {master: m, at: ['192.0.2.1:1', '192.0.2.1:1']}}}", "twice"), ("galera, tls: yes", "cannot log in"),
+    ("{redis: {sentinels: {master: m, at: ['192.0.2.1:1', '192.0.2.1:1']}}}", "twice"),
+    ("galera, tls: yes", "cannot log in"),
   ])
   func `refuse what cannot work`(_ check: String, _ words: String) {
     let lines = errors(file("check: \(check)")).joined()
@@ -56,7 +59,8 @@ import Testing
   }
 
   @Test(arguments: [
-    ("{check: tcp}", "needs a port"), ("{check: tcp, port: 80}", "move `port` into"), ("{check: none}", "over the network"),
+    ("{check: tcp}", "needs a port"), ("{check: tcp, port: 80}", "move `port` into"),
+    ("{check: none}", "over the network"),
     ("{check: dns, every: 1s}", "move it into"), ("{check: {script: /bin/true}}", "without `check`"),
   ])
   func `explain a wrong requirement`(_ entry: String, _ words: String) {

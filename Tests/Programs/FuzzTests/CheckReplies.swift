@@ -10,7 +10,9 @@ public func fuzzCheckReplies(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt 
     outcomes.append(role.outcome(of: reply[...], took: ""))
   }
   for subject in [RedisQuestion.Subject.life, .role, .master("m", hosts: ["192.0.2.21"], port: 6379)] {
-    for password in [nil, "secret"] { outcomes.append(RedisQuestion(subject, password: password).outcome(of: reply, took: "")) }
+    for password in [nil, "secret"] {
+      outcomes.append(RedisQuestion(subject, password: password).outcome(of: reply, took: ""))
+    }
   }
   for case let outcome? in outcomes {
     switch outcome {

@@ -4,7 +4,8 @@ import Foundation
 import Testing
 
 private let targets: [String: @Sendable (UnsafePointer<UInt8>, Int) -> CInt] = [
-  "bgp": fuzzRoutingDaemons, "checks": fuzzCheckReplies, "chunked": fuzzChunkedBody, "cookies": fuzzCookies, "dns": fuzzQuery,
+  "bgp": fuzzRoutingDaemons, "checks": fuzzCheckReplies, "chunked": fuzzChunkedBody, "cookies": fuzzCookies,
+  "dns": fuzzQuery,
   "heartbeat": fuzzHeartbeat, "hello": fuzzClientHello, "http2": fuzzSession, "import": fuzzImport,
   "neighbours": fuzzNeighbours, "providers": fuzzProviders, "proxy": fuzzProxyHeader, "request": fuzzRequestHead,
   "response": fuzzResponseHead, "sites": fuzzSiteLink, "socket": fuzzRuntimeSocket, "web": fuzzWebLayers,

@@ -14,8 +14,11 @@ private func bytes(_ text: String) -> ArraySlice<UInt8> { ArraySlice(text.utf8) 
     ("Primary", "Synced", "ON", "NONE", .replica("it is read-only")),
     ("Primary", "Synced", "OFF", "ALL", .deposed("it has wsrep_reject_queries=ALL")),
   ])
-  func `judge a Galera node`(_ component: String, _ state: String, _ readOnly: String, _ rejects: String, _ wanted: CheckOutcome) {
-    let rows = "wsrep_local_state_comment:\(state)\nwsrep_cluster_status:\(component)\nread_only:\(readOnly)\nwsrep_reject_queries:\(rejects)\n"
+  func `judge a Galera node`(
+    _ component: String, _ state: String, _ readOnly: String, _ rejects: String, _ wanted: CheckOutcome
+  ) {
+    let rows =
+      "wsrep_local_state_comment:\(state)\nwsrep_cluster_status:\(component)\nread_only:\(readOnly)\nwsrep_reject_queries:\(rejects)\n"
     #expect(DatabaseRole.galeraNode.outcome(of: bytes(rows), took: "1 ms") == wanted)
   }
 
@@ -48,7 +51,8 @@ private func bytes(_ text: String) -> ArraySlice<UInt8> { ArraySlice(text.utf8) 
 
   /// The server's own word comes first. `y` agrees, `n` names another master, `x` has failed, and `.` has not responded yet.
   @Test(arguments: [
-    ("yyy.", "success"), ("yy..", "nil"), ("yyn.", "nil"), ("yynn", "deposed"), ("ynn.", "deposed"), ("yyxx", "failure"),
+    ("yyy.", "success"), ("yy..", "nil"), ("yyn.", "nil"), ("yynn", "deposed"), ("ynn.", "deposed"),
+    ("yyxx", "failure"),
     ("yynx", "failure"), ("xnn.", "deposed"), ("xyyy", "failure"), (".yyy", "nil"), ("yyynn", "failure"),
   ])
   func `need a majority of the Sentinels`(_ replies: String, _ wanted: String) {

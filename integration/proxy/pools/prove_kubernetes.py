@@ -18,22 +18,24 @@ CURL = ("curl", "-sk", "--noproxy", "*", "-H", "Authorization: Bearer admin-toke
 pytestmark = pytest.mark.skipif(not shutil.which("micromamba"), reason="Kubernetes comes from conda-forge, which needs micromamba")
 
 
-def install():
+def install() -> None:
     if not (PROGRAMS / "kube-apiserver").exists():
-        subprocess.run(["micromamba", "create", "--yes", "--quiet", "--override-channels", "-c", "conda-forge", "--prefix", PROGRAMS.parent,
-                        "kubernetes-server", "etcd"], check=True)
+        subprocess.run(["micromamba", "create", "--yes", "--quiet", "--override-channels", "-c", "conda-forge",
+                        "--prefix", PROGRAMS.parent, "kubernetes-server", "etcd"], check=True)
 
 
-def start_api(site, port):
+def start_api(site: Site, port: int) -> subprocess.Popen[bytes]:
     folder, address = site.folder, site.backend.address
-    return site.backend.start(
-        str(PROGRAMS / "kube-apiserver"), "--etcd-servers=http://127.0.0.1:2379", f"--secure-port={port}", f"--advertise-address={address}",
-        f"--cert-dir={folder}/{port}", f"--token-auth-file={folder}/tokens", "--authorization-mode=RBAC", "--endpoint-reconciler-type=none",
+    server: subprocess.Popen[bytes] = site.backend.start(
+        str(PROGRAMS / "kube-apiserver"), "--etcd-servers=http://127.0.0.1:2379", f"--secure-port={port}",
+        f"--advertise-address={address}", f"--cert-dir={folder}/{port}", f"--token-auth-file={folder}/tokens",
+        "--authorization-mode=RBAC", "--endpoint-reconciler-type=none",
         f"--service-account-key-file={folder}/account.key", f"--service-account-signing-key-file={folder}/account.key",
         "--service-account-issuer=https://api.example", "--service-cluster-ip-range=198.51.100.0/24", log=f"api-{port}.log")
+    return server
 
 
-def file_of_init(site):
+def file_of_init(site: Site) -> str:
     """Without the cluster, and with the second server on the first one's host."""
     file, address = site.folder / "first.yaml", site.backend.address
     site.lan.nodes[0].run("unshare", "--uts", "bash", "-ec", f"hostname n1; {executables()}/afloat init --vip 192.0.2.100 --tcp --app 6443 "
@@ -41,27 +43,29 @@ def file_of_init(site):
     written = yaml.load(file.read_text(), yaml.BaseLoader)
     written["pools"]["app"]["servers"]["s2"] = f"{address}:6444"
     written["listeners"]["web"]["timeouts"]["drain"] = "2s"
-    return yaml.dump({key: written[key] for key in ("listeners", "pools")}).replace("'no'", "no")
+    return str(yaml.dump({key: written[key] for key in ("listeners", "pools")})).replace("'no'", "no")
 
 
-def test_writes_survive_a_restart_and_a_drain_ends_watches():
+def test_writes_survive_a_restart_and_a_drain_ends_watches() -> None:
     install()
     with Site() as site:
         url, client = f"https://{site.address}:6443/api/v1/namespaces/default/configmaps", site.lan.client
         (site.folder / "tokens").write_text("admin-token,admin,admin,system:masters\n")
         subprocess.run(["openssl", "genrsa", "-out", site.folder / "account.key", "2048"], check=True, capture_output=True)
-        site.backend.start(str(PROGRAMS / "etcd"), f"--data-dir={site.folder}/etcd", "--unsafe-no-fsync", "--listen-client-urls=http://127.0.0.1:2379",
-                           "--advertise-client-urls=http://127.0.0.1:2379", log="etcd.log")
+        site.backend.start(str(PROGRAMS / "etcd"), f"--data-dir={site.folder}/etcd", "--unsafe-no-fsync",
+                           "--listen-client-urls=http://127.0.0.1:2379", "--advertise-client-urls=http://127.0.0.1:2379",
+                           log="etcd.log")
         first, _ = start_api(site, 6443), start_api(site, 6444)
         site.start(file_of_init(site))
-        statuses = []
+        statuses: list[str] = []
 
-        def are(*states):
+        def are(*states: str) -> bool:
             return list(site.agent.server_states().values()) == list(states)
 
-        def write_and_see(*states):
+        def write_and_see(*states: str) -> bool:
             body = json.dumps({"metadata": {"generateName": "write-"}})
-            statuses.append(client.run(*CURL, "-m", "20", "-o", "/dev/null", "-w", "%{http_code}", "--json", body, url, check=False).stdout)
+            done = client.run(*CURL, "-m", "20", "-o", "/dev/null", "-w", "%{http_code}", "--json", body, url, check=False)
+            statuses.append(done.stdout)
             return are(*states)
 
         wait_until(lambda: are("up", "up"), 180, "two ready servers", every=0.5)
@@ -73,6 +77,7 @@ def test_writes_survive_a_restart_and_a_drain_ends_watches():
         assert set(statuses) == {"201"}
 
         watches = [client.start(*CURL, f"{url}?watch=1", stdout=subprocess.DEVNULL) for _ in range(4)]
-        wait_until(lambda: [one["connections"] for one in site.agent.query("pools")[0]["servers"]] == [2, 2], 30, "the watches", every=0.2)
+        wait_until(lambda: [one["connections"] for one in site.agent.query("pools")[0]["servers"]] == [2, 2], 30,
+                   "the watches", every=0.2)
         site.agent.afloat("server", "app/s1", "drain")
         wait_until(lambda: [watch.poll() is None for watch in watches].count(True) == 2, 30, "the end of two watches", every=0.2)

@@ -31,7 +31,8 @@ def site():
 def configuration(ports, **checks):
     """The first check is that of the listener's pool."""
     servers = ", ".join(f"{name}: $b1:{port}" for name, port in zip("abc", ports, strict=False))
-    pools = "".join(f"  {name}: {{servers: {{{servers}}}, check: {{{check}, {TIMES}}}, on_down: reset}}\n" for name, check in checks.items())
+    pools = "".join(f"  {name}: {{servers: {{{servers}}}, check: {{{check}, {TIMES}}}, on_down: reset}}\n"
+                    for name, check in checks.items())
     return f'listeners: {{db: {{bind: ["*:7000"], mode: tcp, pool: {next(iter(checks))}}}}}\npools:\n{pools}'
 
 
@@ -56,25 +57,27 @@ def conditions(site):
 
 
 def start_galera(site):
-    options = ["/usr/sbin/mariadbd", "--no-defaults", "--skip-name-resolve", "--innodb-buffer-pool-size=8M", "--innodb-log-file-size=4M",
-               "--innodb-use-native-aio=0", "--socket=socket", f"--tmpdir={site.folder}/data"]
+    options = ["/usr/sbin/mariadbd", "--no-defaults", "--skip-name-resolve", "--innodb-buffer-pool-size=8M",
+               "--innodb-log-file-size=4M", "--innodb-use-native-aio=0", "--socket=socket", f"--tmpdir={site.folder}/data"]
     first, address = site.folder / "data/0", site.backend.address
     subprocess.run([*NOBODY, "mkdir", first], check=True)
     tables = next(Path("/usr/share").glob("m*/m*_system_tables.sql")).read_text()
-    users = f"flush privileges;\ncreate user afloat identified by '{PASSWORD}';\ngrant all on *.* to admin@localhost identified by 'x';\n"
-    subprocess.run([*NOBODY, *options, f"--datadir={first}", "--bootstrap"], input=f"create database mysql;\nuse mysql;\n{tables}\n{users}",
-                   text=True, check=True, capture_output=True, cwd="/")
+    users = f"flush privileges;\ncreate user afloat identified by '{PASSWORD}';\n"
+    users += "grant all on *.* to admin@localhost identified by 'x';\n"
+    subprocess.run([*NOBODY, *options, f"--datadir={first}", "--bootstrap"],
+                   input=f"create database mysql;\nuse mysql;\n{tables}\n{users}", text=True, check=True, capture_output=True, cwd="/")
     subprocess.run(["cp", "-a", first, first.with_name("1")], check=True)
     return [site.backend.start(
         *NOBODY, *options, f"--datadir={site.folder}/data/{place}", f"--port={3306 + place}", "--binlog-format=ROW", "--wsrep-on",
-        "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-sst-method=skip", f"--wsrep-node-address={address}:{4567 + 10 * place}",
-        f"--wsrep-cluster-address=gcomm://{f'{address}:4567' if place else ''}",
+        "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-sst-method=skip",
+        f"--wsrep-node-address={address}:{4567 + 10 * place}", f"--wsrep-cluster-address=gcomm://{f'{address}:4567' if place else ''}",
         "--wsrep-provider-options=gcache.size=4M;evs.suspect_timeout=PT3S", log=f"galera-{place}.log") for place in range(2)]
 
 
 def test_galera_and_mariadb(site):
     def sql(place, statement):
-        subprocess.run(["mariadb", "--no-defaults", f"--socket={site.folder}/data/{place}/socket", "-uadmin", "-px", "-e", statement], check=True)
+        subprocess.run(["mariadb", "--no-defaults", f"--socket={site.folder}/data/{place}/socket", "-uadmin", "-px", "-e", statement],
+                       check=True)
 
     nodes = start_galera(site)
     site.start(configuration((3306, 3307), galera='galera: {password: "file:$dir/password"}',
@@ -96,8 +99,8 @@ def test_galera_and_mariadb(site):
 def test_postgresql(site):
     programs, data = Path(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"))).parent, site.folder / "data/0"
     subprocess.run([*NOBODY, programs / "initdb", "--no-sync", "--no-locale", data], check=True, capture_output=True, cwd="/")
-    subprocess.run([*NOBODY, programs / "postgres", "--single", "-D", data, "postgres"], input=f"create user afloat password '{PASSWORD}'",
-                   text=True, check=True, capture_output=True, cwd="/")
+    subprocess.run([*NOBODY, programs / "postgres", "--single", "-D", data, "postgres"],
+                   input=f"create user afloat password '{PASSWORD}'", text=True, check=True, capture_output=True, cwd="/")
     (data / "pg_hba.conf").write_text("host all afloat 192.0.2.0/24 scram-sha-256\n")
     subprocess.run(["cp", "-a", data, standby := data.with_name("1")], check=True)
     (standby / "standby.signal").touch()
@@ -107,7 +110,7 @@ def test_postgresql(site):
     site.start(text)
     expect(site, "db", "up primary", "replica standby")
     assert not conditions(site) and " replica " in site.agent.afloat("pools").stdout
-    assert "server_down" not in [one["kind"] for one in site.agent.query("events") if one["subject"] == "db/b" and "standby" in one["cause"]]
+    assert not [one for one in site.agent.query("events") if "standby" in one["cause"]]
     subprocess.run([*NOBODY, programs / "pg_ctl", "promote", "-D", standby], check=True, capture_output=True, cwd="/")
     wait_until(lambda: conditions(site) == {"too_many_up"}, 30, "a condition for two primaries", every=0.2)
     servers[1].send_signal(signal.SIGSTOP)
@@ -126,7 +129,8 @@ def test_redis_follows_a_majority_of_its_sentinels(site):
     address = site.backend.address
 
     def start(port, *lines, options=()):
-        (file := site.folder / f"{port}.conf").write_text("\n".join([f"port {port}", f"dir {site.folder}", f'requirepass "{PASSWORD}"', *lines, ""]))
+        file = site.folder / f"{port}.conf"
+        file.write_text("\n".join([f"port {port}", f"dir {site.folder}", f'requirepass "{PASSWORD}"', *lines, ""]))
         return site.backend.start("redis-server", str(file), *options, log="redis.log")
 
     def redis(port, *lines):
@@ -139,12 +143,14 @@ def test_redis_follows_a_majority_of_its_sentinels(site):
     sentinels = ", ".join(f"$b1:{port}" for port in range(26379, 26382))
     login = 'password: "file:$dir/password"'
     site.start(configuration(
-        (6379, 6380), agreed=f"redis: {{{login}, sentinels: {{master: m, at: [{sentinels}], {login}}}}}", own=f"redis: {{{login}, role: primary}}",
+        (6379, 6380), agreed=f"redis: {{{login}, sentinels: {{master: m, at: [{sentinels}], {login}}}}}",
+        own=f"redis: {{{login}, role: primary}}",
         dialogue=f"""tcp: [{{send: "AUTH '{PASSWORD}'\\r\\nINFO replication\\r\\n"}}, {{expect: "role:master"}}]"""))
     expect(site, "agreed", "down only 0 of 3 Sentinels", f"replica of {address}:6379")
     expect(site, "dialogue", "up answered", "down role:slave")
-    watchers = [start(port, f"sentinel monitor m {address} 6379 2", f'sentinel auth-pass m "{PASSWORD}"', "sentinel down-after-milliseconds m 2000",
-                      "sentinel failover-timeout m 3000", options=["--sentinel"]) for port in range(26379, 26382)]
+    watchers = [start(port, f"sentinel monitor m {address} 6379 2", f'sentinel auth-pass m "{PASSWORD}"',
+                      "sentinel down-after-milliseconds m 2000", "sentinel failover-timeout m 3000", options=["--sentinel"])
+                for port in range(26379, 26382)]
     expect(site, "agreed", "up confirmed", "replica of")
     assert not conditions(site)
     wait_until(lambda: all("slaves=1,sentinels=3" in ask(address, port, "info", "sentinel") for port in range(26379, 26382)), 30,

@@ -240,7 +240,9 @@ extension MetricsText {
 
   private mutating func servers(_ figures: BalancerFigures, _ pools: [PoolStatus]) {
     let replicas: Set<[String]> = Set(
-      pools.flatMap { pool in pool.servers.filter { $0.state == .down && $0.exclusion == .replica }.map { [pool.name, $0.name] } })
+      pools.flatMap { pool in
+        pool.servers.filter { $0.state == .down && $0.exclusion == .replica }.map { [pool.name, $0.name] }
+      })
     let all = figures.pools.flatMap { pool in pool.servers.map { (pool: pool.name, server: $0) } }
     typealias Item = (pool: String, server: ServerFigures)
     let labels = { (item: Item) in [("pool", item.pool), ("server", item.server.name)] }
@@ -249,7 +251,9 @@ extension MetricsText {
     }
     each(
       "server_state", .gauge, "The server's state, in the `state` label; always 1.", all,
-      { labels($0) + [("state", replicas.contains([$0.pool, $0.server.name]) ? "replica" : $0.server.state.rawValue)] },
+      {
+        labels($0) + [("state", replicas.contains([$0.pool, $0.server.name]) ? "replica" : $0.server.state.rawValue)]
+      },
       { _ in 1 })
     each("server_weight", .gauge, "The server's effective weight.", all, labels) { $0.server.weight }
     each("server_connections", .gauge, "Requests in flight and open tunnels.", all, labels) { $0.server.connections }

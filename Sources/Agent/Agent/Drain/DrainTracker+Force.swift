@@ -37,7 +37,8 @@ extension DrainTracker {
     let forced = cluster.drainClock.forced(drains, now: now)
     let elapsed: TimeSpan = drains[plan.node] == nil ? .zero : cluster.drainClock.elapsed(of: plan.node, now: now)
     let latePorts: Set<UInt16> = Set(
-      (plan.balancer?.listeners ?? []).filter { $0.timeouts.drain.map { elapsed >= $0 } == true }.flatMap(\.bind).map(\.port))
+      (plan.balancer?.listeners ?? []).filter { $0.timeouts.drain.map { elapsed >= $0 } == true }.flatMap(\.bind).map(
+        \.port))
     guard !forced.isEmpty || !latePorts.isEmpty, !ending.isUnderWay, now >= ending.next else { return }
     ending.next = now + EndingOfConnections.interval
     let servers = serverEnds(of: forced)
@@ -104,7 +105,9 @@ extension DrainTracker {
         ending.counts[node.text, default: 0] += count
         controls.record(
           "connections_ended", subject: node.text,
-          cause: "\(forced.contains(node) ? "the drain deadline" : "a listener's timeouts.drain") has passed: \(DrainProgress.count(count, "connection")) reset")
+          cause:
+            "\(forced.contains(node) ? "the drain deadline" : "a listener's timeouts.drain") has passed: \(DrainProgress.count(count, "connection")) reset"
+        )
       case .failure(let error):
         guard ending.fault != "\(error)" else { continue }
         ending.fault = "\(error)"

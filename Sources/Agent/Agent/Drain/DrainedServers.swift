@@ -39,7 +39,8 @@ package struct DrainedServers: Sendable {
     return overdue
   }
 
-  private static func limit(of pool: String, _ balancer: BalancerConfiguration, _ switches: [RouteSwitch]) -> TimeSpan? {
+  private static func limit(of pool: String, _ balancer: BalancerConfiguration, _ switches: [RouteSwitch]) -> TimeSpan?
+  {
     // Connections from before a switch may still be open.
     let limits: [TimeSpan?] = (balancer.listeners + switches.applied(to: balancer.listeners, balancer.pools)).filter {
       $0.pools.contains { balancer.pools.standIns(behind: $0).contains { $0.name == pool } }

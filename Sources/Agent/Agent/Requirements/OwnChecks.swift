@@ -36,7 +36,8 @@ final class OwnChecks {
     for check in wanted where entries[check] == nil {
       let settings: HealthSettings = HealthSettings(check.settings)
       var health: HealthState =
-        before.first { $0.key.words == check.words }?.value.health ?? HealthState(settings: settings, now: now, seed: lastToken)
+        before.first { $0.key.words == check.words }?.value.health
+        ?? HealthState(settings: settings, now: now, seed: lastToken)
       health.adopt(settings, now: now)
       entries[check] = Entry(probe: probe(for: check), health: health)
     }
@@ -88,7 +89,9 @@ final class OwnChecks {
       name: "", balance: .first, affinity: .none, servers: [server], check: check.settings)
     sockets.vault.prepare([pool])
     var pattern: BodyPattern?
-    if case .http(_, _, _, let expected) = check.settings.kind { pattern = expected.bodyPattern.flatMap(BodyPattern.init) }
+    if case .http(_, _, _, let expected) = check.settings.kind {
+      pattern = expected.bodyPattern.flatMap(BodyPattern.init)
+    }
     return HealthProbe(server, pool, pattern, scripts: threads, sockets: sockets)
   }
 }

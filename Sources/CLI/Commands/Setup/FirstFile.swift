@@ -108,7 +108,8 @@ package struct FirstFile {
       let isKubernetes: Bool = isTCP && port == 6443
       let check: String =
         isKubernetes
-        ? Self.kubernetesCheck : "# check: {http: /healthz}              # without it, a server is healthy if it accepts connections"
+        ? Self.kubernetesCheck
+        : "# check: {http: /healthz}              # without it, a server is healthy if it accepts connections"
       return """
         vips:
           web: \(vipEntry(requiring: further.isEmpty ? [] : ["balancer"] + further))

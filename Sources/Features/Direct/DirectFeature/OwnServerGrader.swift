@@ -30,7 +30,8 @@ struct OwnServerGrader {
 
     /// Reads the response to the previous check, and sends the next one when it is due.
     mutating func ask(_ vip: Endpoint, by check: HealthCheckConfiguration, now: Instant) {
-      guard case (let send, _?)? = check.kind.datagram, let open: Socket = socket ?? (try? Socket(vip.address.family)) else {
+      guard case (let send, _?)? = check.kind.datagram, let open: Socket = socket ?? (try? Socket(vip.address.family))
+      else {
         return respondsFromElsewhere = false
       }
       socket = open
