@@ -9,7 +9,8 @@ UNITS = {
     "scheduler.service": f"[Service]\nExecStart=systemd-socket-activate --listen={PORT} --inetd --accept cat /etc/hostname\n{AT_BOOT}",
     "work.target": f"[Unit]\nWants=saver.service\n{AT_BOOT}",
     # Like MariaDB's unit, this one forbids systemd to kill it.
-    "saver.service": "[Unit]\nPartOf=work.target\n[Service]\nExecStart=bash /root/saver\nKillMode=mixed\nSendSIGKILL=no\nTimeoutStopSec=5\n",
+    "saver.service": "[Unit]\nPartOf=work.target\n[Service]\nExecStart=bash /root/saver\n"
+                     "KillMode=mixed\nSendSIGKILL=no\nTimeoutStopSec=5\n",
 }
 # It needs longer than demote_timeout to save its data, or never ends.
 SAVER = """trap 'test -e /root/deaf || { sleep 1.5; echo saved $EPOCHREALTIME >> /root/log; exit; }' TERM
