@@ -33,11 +33,13 @@ package enum Sandbox {
   }
 
   /// A line of a program's output, with the remedy if it tells of one of those limits.
-  package static func explained(_ line: String) -> String {
-    let signs = ["ead-only file system", "Bad system call", "permission denied on key"]
+  package static func explained(_ line: String) -> String { isCause(of: line) ? "\(line) (\(remedy))" : line }
+
+  package static func isCause(of line: String) -> Bool {
+    let signs = ["ead-only file system", "Bad system call", "permission denied on key", "failed mount system call"]
     // String's own search would link the library of regular expressions into the elector and the balancer.
     let isSign = line.withCString { text in signs.contains { strstr(text, $0) != nil } }
-    return isSign && isInForce ? "\(line) (\(remedy))" : line
+    return (isSign || line.hasPrefix("mount: ") && line.hasSuffix("permission denied.")) && isInForce
   }
 
   /// A forbidden system call ends a program by SIGSYS, which a shell reports as an exit status.

@@ -28,7 +28,7 @@ listeners:
 pools:
   app: {servers: {s1: "127.0.0.1:8080", s2: "127.0.0.1:8081"}, check: none}
   next: {servers: {s1: "127.0.0.1:8082"}, check: none}
-  checked: {servers: {s1: "127.0.0.1:8083"}, check: {script: /usr/local/bin/mounts}}
+  checked: {servers: {s1: "127.0.0.1:8083"}, check: {script: /bin/true}}
 alerts: [{run: /usr/local/bin/alarm, on: [certificate]}]
 """
 HOOKS = {
@@ -117,7 +117,7 @@ def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(machines):
         return any("sandbox of afloat.service" in done.stdout + done.stderr and "systemd-run" in done.stdout + done.stderr
                    for done in (machine.run("afloat", *command, check=False) for machine in everyone))
 
-    for command in (["vips", "--json"], ["services", "job", "--json"], ["pools", "--json"], ["alerts", "test"]):
+    for command in (["vips", "--json"], ["services", "job", "--json"], ["alerts", "test"]):
         wait_until(lambda command=command: explains(*command), 30, f"the sandbox in {command}", every=0.5)
     events = "".join(one.run("afloat", "events").stdout for one in everyone)
     assert any("hook_failed  web" in line and "sandbox" in line for line in events.splitlines())

@@ -12,6 +12,8 @@ final class HookLoop {
     /// The VIP's next event waits until then, or until this run has ended.
     let blocksUntil: Instant
     var lineCount: Int = 0
+    /// Its output tells of a limit of the sandbox.
+    var isBlocked: Bool = false
   }
 
   /// A run without a time limit may never end, so the next event waits only this long.
@@ -127,6 +129,7 @@ final class HookLoop {
   private func said(_ line: String, _ number: UInt64) {
     guard let event = runs[number]?.event, let count = runs[number]?.lineCount else { return }
     runs[number]?.lineCount = count + 1
+    if Sandbox.isCause(of: line) { runs[number]?.isBlocked = true }
     let metadata: Logger.Metadata = ["vip": "\(event.vip)", "event": "\(event.kind.rawValue)"]
     if count < HookRunner.maximumLines {
       runner.logger.info("hook of VIP \(event.vip): \(line)", metadata: metadata)
@@ -140,12 +143,12 @@ final class HookLoop {
     // What it left running in the background may go on; its output goes nowhere.
     guard let run: Run = runs[number], let ending = run.program.ended(poller, killsRest: false, { said($0, number) })
     else { return }
-    runs[number] = nil
+    let isBlocked: Bool = runs.removeValue(forKey: number)?.isBlocked == true
     let isNewest: Bool = newest[run.event.vip] == number
     if isNewest, run.event.kind.endsHolding { runner.note(run.event.vip, false) }
     if run.program.isOverdue { return }
     if ending != .exited(0) {
-      runner.failed(run.event, ending.words)
+      runner.failed(run.event, ending.words + (isBlocked ? " (\(Sandbox.remedy))" : ""))
     } else if isNewest {
       runner.judge(run.event.vip, nil)
     }
