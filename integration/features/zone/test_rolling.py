@@ -129,7 +129,9 @@ def test_run_and_watcher_outlast_restarts_of_the_agent(n1, servers, tmp_path):
     second = watch()
     assert second.stdout.readline() == "s1: draining\n"
     wait_until((tmp_path / "once").exists, 20, "the first call")
-    assert stored.stat().st_mode & 0o777 == 0o600
+    variables = Path(n1.directory, "run/rolling-environment.json")
+    assert stored.stat().st_mode & 0o777 == variables.stat().st_mode & 0o777 == 0o600
+    assert "sesame" not in stored.read_text()
     assert n1.stop() == 0
     assert n1.start().process.wait(60) == 0
     n1.start()
@@ -137,7 +139,22 @@ def test_run_and_watcher_outlast_restarts_of_the_agent(n1, servers, tmp_path):
     assert (second.returncode, said.splitlines()[-2]) == (0, "rolling sh finished: 2 of 2 done"), said
     assert said.endswith("the result is unknown\n")
     assert calls.read_text().splitlines() == [f"s1 {servers[0].host.address} sesame"] * 2 + [f"n1 {n1.host.address} sesame"]
-    wait_until(lambda: "sesame" not in stored.read_text(), 10, "a file without the environment")
+    wait_until(lambda: not variables.exists(), 10, "the removal of the environment")
+
+
+@pytest.mark.parametrize("variables", [{"TOKEN": "sesame"}, {"HOME": "/root", "LC_TIME": "C"}], ids=["token", "login"])
+def test_a_command_never_runs_without_the_variables_that_a_reboot_has_lost(n1, tmp_path, variables):
+    command = [f"{n1.programs}/afloat", "rolling", "--socket", n1.socket, "--node", "s1", "--", "test", "-e", f"{tmp_path}/fixed"]
+    assert subprocess.run(command, env=variables, capture_output=True, timeout=60).returncode == 4
+    assert n1.stop() == 0
+    Path(n1.directory, "run/rolling-environment.json").unlink(missing_ok=True)
+    (tmp_path / "fixed").touch()
+    n1.start()
+    wait_until(lambda: "s1: failed" in n1.afloat("rolling", "--status").stdout, 30, "the stored run")
+    if "TOKEN" in variables:
+        assert "lost its variables TOKEN in a reboot" in rolling(n1, 4, "--resume")
+    else:
+        rolling(n1, 0, "--resume")
 
 
 def test_a_reload_sees_a_run_of_another_member_and_the_drains(n1, zone, servers):
