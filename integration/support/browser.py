@@ -32,16 +32,19 @@ def _axe() -> str:
 
 
 class Browser:
-    """It ends with the lab, and can reach only the address `reaches`. `name` resolves to that address, with any certificate."""
+    """It ends with the lab, and can reach only the address `reaches`. `name` resolves to that address, with any certificate.
 
-    def __init__(self, host: Host, reaches: str = "127.0.0.1", name: str | None = None) -> None:
+    `hosts` maps further HOST:PORT to ADDRESS:PORT in the lab. Their certificates are checked against the host's `.pki/nssdb`.
+    """
+
+    def __init__(self, host: Host, reaches: str = "127.0.0.1", name: str | None = None, hosts: dict[str, str] | None = None) -> None:
         self.host = host
         # Chromium breaks off its requests when an address appears, as a new host's link-local one does after two seconds.
         wait_until(lambda: not host.run("ip", "-6", "address", "show", "tentative").stdout, 20, "settled addresses", every=0.1)
         variables = {"PATH": os.environ["PATH"], "HOME": host.directory, "TMPDIR": host.directory}
         host.start("chromedriver", f"--port={DRIVER[1]}", log="chromedriver.log", env=variables)
         wait_until(lambda: "successfully" in Path(host.directory, "chromedriver.log").read_text(), 60, "the start of chromedriver")
-        rules = f"MAP * ~NOTFOUND, EXCLUDE {reaches}"
+        rules = "".join(f"MAP {asked} {reached}, " for asked, reached in (hosts or {}).items()) + f"MAP * ~NOTFOUND, EXCLUDE {reaches}"
         options = list(OPTIONS)
         if name:
             rules = f"MAP {name} {reaches}, {rules}"
