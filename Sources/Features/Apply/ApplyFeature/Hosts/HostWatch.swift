@@ -176,7 +176,7 @@ final class HostWatch: AgentPart, FileWatching, ClusterReading {
           Condition(
             .hostProblem, .node(member.text),
             "\(member) and \(sources.node) have different API tokens or authority.key",
-            remedy: "run afloat apply on the member with the right ones"))
+            remedy: "run afloat apply on the member with the right ones; copy them to a witness yourself"))
       }
     }
     // A member without a report may have the address.
