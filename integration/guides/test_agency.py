@@ -23,7 +23,7 @@ def set_it_up(agency, provider, guide):
     for key in ("cluster.key", guide.phrase("sites.key"), guide.phrase("apply.key")):
         guide.instead = {"cluster.key": f"/etc/afloat/{key}"}
         guide.run("afloat keygen", b1)
-        copy(f"/etc/afloat/{key}", b1, *([h1] if key == "apply.key" else [h1, w1]))
+        copy(f"/etc/afloat/{key}", b1, *([h1, w1] if key == "cluster.key" else [h1]))
     guide.instead = {"b1": b1.name, "h1": h1.name, "w1": w1.name}
     guide.paste("name: agency", b1)
     # The default of one second would take a stall of the test machine for a lost site.
