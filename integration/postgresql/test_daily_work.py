@@ -79,7 +79,7 @@ def continue_alone_only_by_command(system, leader):
 
     leader.cut_power()
     choice = ("afloat", "resume", "db", "--from", behind.name, "--accept-loss")
-    system.wait_for_status(behind, "^CRITICAL.*may lack writes")
+    system.wait_for_status(behind, "^CRITICAL.*has no leader")
     assert f"{ahead.name} has all data of {behind.name} and more" in behind.run(*choice, check=False).stderr
     at_once(lambda one: one.host.run("nft", "delete table inet wall"), [behind, ahead])
     leader.boot()

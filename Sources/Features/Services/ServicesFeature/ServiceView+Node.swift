@@ -73,7 +73,10 @@ extension ServiceView {
     if node.shortage?.isStale == true { isStale = true }
     if node.isRemoving, ProtocolLevel.floor < .numbered { isRenounced = true }
     isResuming = node.overrides.isResuming
-    if !node.setup.stopsWithLease { lineage = report?.history.map(Lineage.init) }
+    // An operator may keep a restored replica, although other nodes have more.
+    if !node.setup.stopsWithLease, !node.evidence.lacksOwnAcknowledgements {
+      lineage = report?.history.map(Lineage.init)
+    }
     isDelayed = report?.isDelayed
     unreplayed = report?.history.map { $0.end - $0.applied }
     if phase == .leading, let report, let end = report.history?.end {

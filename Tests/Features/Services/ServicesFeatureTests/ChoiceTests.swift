@@ -48,7 +48,8 @@ import Testing
   @Test func `is allowed after a restore`() {
     let other = replica([("3.n1", 0)], end: 200)
     #expect(better(other) { $0.isPaused = true } == nil)
-    #expect(better(other) { $0.isRolledBack = true } == nil)
+    #expect(better(other) { $0.lineage = nil } == nil)
+    #expect(better(other) { $0.isRolledBack = true } == n3, "a replica that only lags is below the watermark too")
   }
 
   @Test func `names the nodes that have more, or may have more`() {

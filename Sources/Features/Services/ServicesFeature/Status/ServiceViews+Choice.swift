@@ -26,11 +26,11 @@ extension ServiceViews {
   }
 
   /// The healthy one of `leaders` that has all data of the replica `chosen`, and the most beyond it.
-  /// Nil if `chosen` may have been set back on purpose, which an operator does during a pause.
+  /// Nil if `chosen` may have been set back on purpose, which an operator does during a pause, or if it reports no lineage.
   package func betterChoice(than chosen: NodeName, among leaders: [NodeName], in service: String) -> NodeName? {
     let last: NodeName? = registeredLeader(of: service)
     guard chosen != last, let own: ServiceView = self[chosen, service], own.role == .follower, !own.isPaused,
-      own.isRolledBack != true, own.hasOwnWrites != true, let part: History = own.history
+      own.hasOwnWrites != true, let part: History = own.history
     else { return nil }
     let better: [(node: NodeName, end: UInt64)] = leaders.compactMap { node in
       // The marks of a restored leader, and of data that was written by hand, do not tell the content.
