@@ -15,6 +15,13 @@ extension ServiceSimulation {
     return own
   }
 
+  mutating func renewSetups() {
+    for node in hosts.indices {
+      let own: ServiceSetup = serviceSetup(of: node)
+      hosts[node].service?.take(own)
+    }
+  }
+
   /// An accepted loss and a first start lift the promise.
   mutating func checkSecondDisk(of writes: Set<Int>, on leader: Int) {
     guard service.keepsReplica, hasRested, restore?.isLossAccepted != true, totals.removals == 0,

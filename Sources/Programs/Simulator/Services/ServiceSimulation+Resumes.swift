@@ -33,10 +33,7 @@ extension ServiceSimulation {
       let older: [SimulatedDatabase.Entry] = hosts[leader].database?.log
     else { return }
     service.choiceLifetime = Self.choiceLifetime
-    for node in hosts.indices {
-      let own: ServiceSetup = serviceSetup(of: node)
-      hosts[node].service?.take(own)
-    }
+    renewSetups()
     write(leader)
     go(for: 300_000_000)
     guard hosts[leader].isGateOpen else { return }

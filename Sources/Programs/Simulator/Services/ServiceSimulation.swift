@@ -177,9 +177,7 @@ package struct ServiceSimulation {
     if setup.seed % 4 == 0 { (service.order, service.failback) = (service.databases, .milliseconds(100)) }
     service.reportTimeout = .seconds(1)
     // With the usual grace period, two primaries run side by side for most of a chaos.
-    if setup.seed % 13 < 7 {
-      (service.gracePeriod, service.startGracePeriod) = (.milliseconds(160), .milliseconds(800))
-    }
+    if setup.seed % 13 < 7 { service.scaleGracePeriods() }
     service.comparisonTimeout = .seconds(2)
     service.marksEachStart = setup.seed % 3 != 0
     if setup.seed % 7 == 0, databases > 2 {
@@ -216,6 +214,9 @@ package struct ServiceSimulation {
       go(for: 1_500_000_000)
       rest()
     }
+    // A replica that runs as a primary must be demoted while the last leader stands, or it never confirms that leader's data.
+    service.scaleGracePeriods()
+    renewSetups()
     // A failback would let another node lead, and then the replicas no longer blame the restored one.
     if service.failback == nil { restoreAfterPowerCut() }
     workByHand()
@@ -387,5 +388,12 @@ package struct ServiceSimulation {
     guard violation == nil else { return }
     violation = "seed \(setup.seed), \(now / 1_000) us: \(what)"
     note("FAILED \(what)")
+  }
+}
+
+extension ServiceSetup {
+  /// In the same proportion to the simulated `patience` as in an agent.
+  fileprivate mutating func scaleGracePeriods() {
+    (gracePeriod, startGracePeriod) = (.milliseconds(160), .milliseconds(800))
   }
 }
