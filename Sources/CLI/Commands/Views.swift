@@ -171,21 +171,26 @@ package struct Views {
     for pool in pools {
       let failed: Set<String> = Set(pool.failedServers.map(\.name))
       for server in pool.servers {
-        let tone: Style.Tone? =
-          switch server.state {
-          case .up, .backup: server.isOutlier ? .bad : .good
-          case .down: failed.contains(server.name) ? .bad : nil
-          case .starting, .drain, .maint: .warning
-          }
         table.add(
           Cell("\(pool.name)/\(server.name)", .strong), Cell(address(server)),
-          Cell(server.isReplica ? "replica" : server.state.rawValue, tone),
+          state(of: server, hasFailed: failed.contains(server.name)),
           "\(server.weight)", "\(server.connections)", "\(server.requests)", "\(server.failures)",
           Cell(server.abandoned.map { "\($0)" } ?? "-"),
           Cell(server.lastCheck.isEmpty ? "not checked" : server.lastCheck))
       }
     }
     return table.text(style)
+  }
+
+  /// A server may be down by design, in a pool whose check selects a role.
+  func state(of server: APIServer, hasFailed: Bool) -> Cell {
+    let tone: Style.Tone? =
+      switch server.state {
+      case .up, .backup: server.isOutlier ? .bad : .good
+      case .down: hasFailed ? .bad : nil
+      case .starting, .drain, .maint: .warning
+      }
+    return Cell(server.isReplica ? "replica" : server.state.rawValue, tone)
   }
 
   /// `192.0.2.21:8080 (app.example)` where a name stands for it.

@@ -145,6 +145,7 @@ extension Views {
     var notes = ""
     for pool in pools {
       let counted = figures?.pools.first { $0.name == pool.name }
+      let failed: Set<String> = Set(pool.failedServers.map(\.name))
       for server in pool.servers {
         let traffic = counted?.servers.first { $0.name == server.name }?.traffic
         let counts = traffic?.firstByte.counts ?? []
@@ -153,7 +154,7 @@ extension Views {
         }
         table.add(
           Cell("\(pool.name)/\(server.name)", .strong), Cell(address(server)),
-          Cell(server.state.rawValue, Self.tone(ServerState(rawValue: server.state.rawValue) ?? .down)),
+          state(of: server, hasFailed: failed.contains(server.name)),
           "\(server.weight)", "\(server.connections)", Cell(server.requestsPerSecond.map { Self.rate($0) } ?? "-"),
           "\(server.requests)", Cell(traffic.map { "\($0.responses[4])" } ?? "-"), "\(server.failures)",
           quantile(0.5), quantile(0.99), Cell(server.lastCheck.isEmpty ? "not checked" : server.lastCheck))

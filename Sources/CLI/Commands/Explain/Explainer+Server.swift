@@ -14,7 +14,7 @@ extension Explainer {
     guard found.count == 1 else {
       throw APIError(error: "several pools have a server with that name (choose from \(list(found.map(\.name))))")
     }
-    let state = words(server.state) + (server.isOutlier ? ", but ejected" : "")
+    let state = server.isReplica ? "a replica" : words(server.state) + (server.isOutlier ? ", but ejected" : "")
     var result = begin("server", name, state: server.state.rawValue, "server \(name) (\(server.address)) is \(state)")
     // Users cannot put "@" into the name of a pool.
     if pool.name.contains("@") {
