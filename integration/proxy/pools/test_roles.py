@@ -59,41 +59,46 @@ def conditions(site):
 def start_galera(site):
     options = ["/usr/sbin/mariadbd", "--no-defaults", "--skip-name-resolve", "--innodb-buffer-pool-size=8M",
                "--innodb-log-file-size=4M", "--innodb-use-native-aio=0", "--socket=socket", f"--tmpdir={site.folder}/data"]
-    first, address = site.folder / "data/0", site.backend.address
-    subprocess.run([*NOBODY, "mkdir", first], check=True)
+    data = site.folder / "data/0"
+    subprocess.run([*NOBODY, "mkdir", data], check=True)
     tables = next(Path("/usr/share").glob("m*/m*_system_tables.sql")).read_text()
     users = f"flush privileges;\ncreate user afloat identified by '{PASSWORD}';\n"
     users += "grant all on *.* to admin@localhost identified by 'x';\n"
-    subprocess.run([*NOBODY, *options, f"--datadir={first}", "--bootstrap"],
+    subprocess.run([*NOBODY, *options, f"--datadir={data}", "--bootstrap"],
                    input=f"create database mysql;\nuse mysql;\n{tables}\n{users}", text=True, check=True, capture_output=True, cwd="/")
-    subprocess.run(["cp", "-a", first, first.with_name("1")], check=True)
-    return [site.backend.start(
-        *NOBODY, *options, f"--datadir={site.folder}/data/{place}", f"--port={3306 + place}", "--binlog-format=ROW", "--wsrep-on",
-        "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-sst-method=skip",
-        f"--wsrep-node-address={address}:{4567 + 10 * place}", f"--wsrep-cluster-address=gcomm://{f'{address}:4567' if place else ''}",
-        "--wsrep-provider-options=gcache.size=4M;evs.suspect_timeout=PT3S", log=f"galera-{place}.log") for place in range(2)]
+    return site.backend.start(
+        *NOBODY, *options, f"--datadir={data}", "--binlog-format=ROW", "--wsrep-on", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so",
+        f"--wsrep-node-address={site.backend.address}", "--wsrep-cluster-address=gcomm://",
+        "--wsrep-provider-options=gcache.size=4M;evs.suspect_timeout=PT3S", log="galera.log")
 
 
 def test_galera_and_mariadb(site):
-    def sql(place, statement):
-        subprocess.run(["mariadb", "--no-defaults", f"--socket={site.folder}/data/{place}/socket", "-uadmin", "-px", "-e", statement],
-                       check=True)
+    def sql(statement):
+        command = ["mariadb", "--no-defaults", f"--socket={site.folder}/data/0/socket", "-uadmin", "-px", "-NBe", statement]
+        return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
-    nodes = start_galera(site)
-    site.start(configuration((3306, 3307), galera='galera: {password: "file:$dir/password"}',
+    node, address = start_galera(site), site.backend.address
+    site.start(configuration((3306,), galera='galera: {password: "file:$dir/password"}',
                              mysql='mysql: {role: primary, password: "file:$dir/password"}', stranger="galera: yes"))
-    expect(site, "galera", "up synced", "up synced")
-    expect(site, "stranger", "down Access denied", "down Access denied")
-    assert not conditions(site)
-    sql(1, "set global wsrep_desync = on")
-    expect(site, "galera", "up synced", "down Donor/Desynced")
-    sql(1, "set global wsrep_desync = off, global read_only = on")
-    expect(site, "mysql", "up writable", "replica read-only")
-    # One of two nodes has no majority.
-    nodes[1].send_signal(signal.SIGSTOP)
-    expect(site, "galera", "down outside the primary component", "down no response within 1 s")
-    nodes[1].kill()
-    expect(site, "mysql", "up writable", "down Can't connect")
+    expect(site, "galera", "up synced")
+    expect(site, "stranger", "down Access denied")
+    sql("set global wsrep_desync = on")
+    expect(site, "galera", "down Donor/Desynced")
+    expect(site, "mysql", "up writable")
+    sql("set global wsrep_desync = off, global read_only = on")
+    expect(site, "mysql", "replica read-only")
+    sql("set global read_only = off")
+    arbitrator = site.backend.start("garbd", "--group=my_wsrep_cluster", f"--address=gcomm://{address}:4567",
+                                    f"--options=gmcast.listen_addr=tcp://{address}:4577", log="garbd.log", cwd=site.folder)
+    wait_until(lambda: sql("show status like 'wsrep_cluster_size'").split()[1] == "2", 30, "the arbitrator", every=0.3)
+    expect(site, "galera", "up synced")
+    # One of two members has no majority.
+    arbitrator.kill()
+    expect(site, "galera", "down outside the primary component")
+    node.send_signal(signal.SIGSTOP)
+    expect(site, "mysql", "down no response within 1 s")
+    node.kill()
+    expect(site, "mysql", "down Can't connect")
 
 
 def test_postgresql(site):
