@@ -60,7 +60,7 @@ import Testing
 
   @Test(arguments: [
     (deny, "", false), ("{match: {not: {source: file:list}}, respond: {status: 403}}", "", true),
-    ("{match: {path: /admin, peer: file:list}, pool: app}", "", true),
+    ("{match: {path: /admin, peer: file:list}, pool: app, exempt: yes}", "", true),
     ("{pool: app}", "forwarded: {trust: file:list}", true),
   ])
   func `a cut line gets a warning, and voids a rule that admits its clients`(
