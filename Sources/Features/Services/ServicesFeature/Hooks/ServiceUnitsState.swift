@@ -136,7 +136,7 @@ struct Systemd: Sendable {
 
   private func answer(_ words: [String], until deadline: Instant, keepsOutput: Bool) throws(UnitFailure) -> String {
     let limit = deadline - Clock.monotonic
-    let command = "systemctl \(words.joined(separator: " "))"
+    let command = "systemctl \(words.filter { !$0.hasPrefix("--") }.joined(separator: " "))"
     guard limit > .zero else { throw UnitFailure(reason: "timed out before running \(command)") }
     let end = runner.run(
       path, words, environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"], within: limit,

@@ -97,6 +97,9 @@ extension ServiceSurvey {
     -> String
   {
     let span = serviceViews.leaderless[service.name].map { " for \(Elapsed.words(APISources.milliseconds($0)))" } ?? ""
+    if let node: NodeName = serviceViews.nodes(in: service.name, where: { $0.isStoppingUnits == true }).first {
+      return "service \(service.name) has no leader\(span): its units are stopping on \(node)"
+    }
     if service.state == "promoting", let node = serviceViews.node(in: .promoting, service.name) {
       return "service \(service.name) has no leader\(span): \(node) is taking over\(aside(node.text, service))"
     }
