@@ -9,6 +9,8 @@ struct Removal: Sendable {
   var votes: [NodeName: Stamp?] = [:]
   var askAt: Instant
   var hasAsked: Bool = false
+  /// The responses to the question before were a majority.
+  var hadMajority: Bool = false
 }
 
 extension ServiceNode {
@@ -72,7 +74,8 @@ extension ServiceNode {
       handOn(to: nil, now)
     }
     guard let last: Removal = removal, now >= last.askAt else { return }
-    removal = Removal(askAt: now + setup.retry * Self.retriesPerQuestion, hasAsked: true)
+    removal = Removal(
+      askAt: now + setup.retry * Self.retriesPerQuestion, hasAsked: true, hadMajority: isRemovedByMajority)
     tell(.removing(isNew: !last.hasAsked))
   }
 
@@ -82,6 +85,8 @@ extension ServiceNode {
     if isNew { removal?.askAt = now }
   }
 
-  /// Its vote against new leaders includes itself.
-  func mayLeadWhileRemoving(after record: ServiceRecord?) -> Bool { !isRemoving || record?.leader == me }
+  /// Its vote against new leaders includes itself. Once a majority votes no more, a lease would only put off its demotion.
+  func mayLeadWhileRemoving(after record: ServiceRecord?) -> Bool {
+    removal.map { record?.leader == me && !$0.hadMajority && !isRemovedByMajority } ?? true
+  }
 }
