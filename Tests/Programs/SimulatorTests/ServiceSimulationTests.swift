@@ -27,11 +27,11 @@ import Testing
   /// Each with a seed that shows it: `afloat-sim --service database --seeds 5000 --plant NAME` finds one.
   static let faults: [(name: String, seed: UInt64)] = [
     ("hears-too-few", 32), ("resumes-deposed", 76), ("forgets-records", 13), ("opens-early", 21),
-    ("believes-replay", 325), ("overwrites-newer", 5), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
+    ("believes-replay", 325), ("overwrites-newer", 2), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
     ("skips-comparison", 873), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 246),
-    ("relaxes-early", 407), ("counts-unfinished-copies", 68), ("forgets-promises", 5447),
-    ("keeps-removed-records", 1), ("overwrites-own-writes", 3), ("reconnects-uncompared", 1), ("ends-pause-early", 3),
-    ("ignores-paused-voters", 7),
+    ("relaxes-early", 407), ("counts-unfinished-copies", 52), ("forgets-promises", 5447),
+    ("keeps-removed-records", 1), ("overwrites-own-writes", 6), ("reconnects-uncompared", 13), ("ends-pause-early", 3),
+    ("ignores-paused-voters", 7), ("outlives-lease", 15), ("ends-alone", 41), ("ends-deposed", 49),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {
@@ -64,9 +64,13 @@ import Testing
       totals.add(outcome.totals)
     }
     #expect(totals.promotions > 80 && totals.crashes > 80)
+    #expect(totals.removals > 0 && totals.renames > 0 && totals.restores > 0 && totals.recoveries > 0)
   }
 
-  @Test(arguments: [("starts-beside", 3), ("starts-unregistered", 20)]) func `show a planted fault`(
+  @Test(arguments: [
+    ("starts-beside", 3), ("starts-unregistered", 26), ("starts-unasked", 3), ("ends-alone", 2),
+    ("votes-after-removal", 130),
+  ]) func `show a planted fault`(
     name: String, seed: UInt64
   ) {
     var setup = ServiceSimulationSetup(seed: seed)

@@ -44,7 +44,7 @@ extension HookContext {
     self.init(term: node.knownTerm, isPlanned: node.isHandingOver, secret: node.secret)
     (isPaused, isReinit, mayDiscard) = (node.isPaused, node.copy.command == .reinit, node.copy.mayDiscard)
     (lossAccepted, firstTerm) = (node.voter.record?.lossAccepted, node.voter.record?.firstTerm)
-    isFenced = node.mustDemote && !node.isDeposed
+    isFenced = node.mustDemote && !HookChoice.isDeposed(node)
     isPatient = node.copy.isStopPatient
     if case .leading(let leadership) = node.phase {
       isLeading = true

@@ -46,7 +46,7 @@ package struct OperatorOverrides: Sendable {
   }
 
   /// True if the pause is to end for all members now.
-  mutating func advance(_ phase: ServiceNode.Phase, running hook: Hook?, _ now: Instant) -> Bool {
+  mutating func advance(_ phase: ServicePhase, running hook: Hook?, _ now: Instant) -> Bool {
     let endsPause: Bool = isResuming && (hasTakenOver(phase) || faults.contains(.endsPauseEarly))
     if endsPause { setPaused(false) }
     if endsPause, hasTakenOver(phase) { forgetChoice() }
@@ -57,7 +57,7 @@ package struct OperatorOverrides: Sendable {
   }
 
   /// Once a majority has the record of the accepted loss, no replica with the discarded writes can lead.
-  private func hasTakenOver(_ phase: ServiceNode.Phase) -> Bool {
+  private func hasTakenOver(_ phase: ServicePhase) -> Bool {
     guard case .leading(let leadership) = phase else { return false }
     return leadership.isChosen && leadership.isPromoted
   }

@@ -10,6 +10,17 @@ enum LeaseGrace: Hashable, Sendable {
   case leased
   case running(until: Instant)
   case over
+
+  /// The next state, for a node without the lease and outside a pause.
+  func advanced(_ setup: ServiceSetup, isStopping: Bool, _ now: Instant) -> LeaseGrace {
+    switch self {
+    case .leased where !isStopping: .running(until: now + setup.gracePeriod)
+    // A stopping agent gives up the lease, and may be back in a moment.
+    case .leased, .unknown: .running(until: now + setup.startGracePeriod)
+    case .running(let end): now >= end ? .over : self
+    case .over: .over
+    }
+  }
 }
 
 extension ServiceNode {
@@ -32,19 +43,13 @@ extension ServiceNode {
 
   mutating func advanceGrace(_ now: Instant) {
     guard !hasLease, !overrides.knowsPause else { return grace = hasLease ? .leased : .unknown }
-    switch grace {
-    case .leased where !isStopping: grace = .running(until: now + setup.gracePeriod)
-    // A stopping agent gives up the lease, and may be back in a moment.
-    case .leased, .unknown: grace = .running(until: now + setup.startGracePeriod)
-    case .running(let end) where now >= end && !faults.contains(.outlivesLease):
-      grace = .over
-      guard mustDemote else { return }
-      copy.retryAt = now
-      switch copy.running {
-      case .check, .promote, .sync, .restart: effects.append(.interruptHook)
-      case .demote, .follow, .rebuild, nil: break
-      }
-    case .running, .over: break
+    guard grace != .over, !faults.contains(.outlivesLease) else { return }
+    grace = grace.advanced(setup, isStopping: isStopping, now)
+    guard mustDemote else { return }
+    copy.retryAt = now
+    switch copy.running {
+    case .check, .promote, .sync, .restart: effects.append(.interruptHook)
+    case .demote, .follow, .rebuild, nil: break
     }
   }
 }

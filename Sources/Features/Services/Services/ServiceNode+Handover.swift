@@ -7,16 +7,6 @@ extension ServiceNode {
   /// file may prefer this one.
   private static let failbackPauses = TimeSpan.seconds(10) ... .seconds(3600)
 
-  /// Whether this node could lead now, if the lease were here.
-  var isReady: Bool {
-    guard mayLead, !isDraining, !isStopping, !isUnroutable, !isPaused, !isRemoving, let report = copy.report,
-      !report.isDelayed
-    else {
-      return false
-    }
-    return report.isFit && report.history != nil && report.role == .follower
-  }
-
   mutating func move(to node: NodeName, isOrdered: Bool = false, _ now: Instant) {
     guard case .leading(var leadership) = phase, leadership.isOpen, leadership.handover == nil, !isPaused, node != me
     else { return }
@@ -83,7 +73,8 @@ extension ServiceNode {
   private mutating func leave(toAnySite: Bool, _ now: Instant) {
     guard case .leading(let leadership) = phase, leadership.isOpen, leadership.handover == nil else { return }
     let flushed = copy.report?.flushed ?? [:]
-    var ready = sites.healthiest(of: setup.databases.filter { couldSucceed($0, leadership, now) })
+    var ready = sites.healthiest(
+      of: setup.databases.filter { Successors.couldSucceed($0, after: self, leadership, now) })
     if !toAnySite { ready.removeAll(where: isAtWorseSite) }
     if ready.count > 1 { ready.removeAll { $0 == triedSuccessor } }
     guard let best = ready.max(by: { (flushed[$0] ?? 0, $1) < (flushed[$1] ?? 0, $0) }) else { return }
@@ -94,7 +85,10 @@ extension ServiceNode {
     guard let wait = setup.failback, placedAfter == nil, case .leading(let leadership) = phase else { return }
     // Only the best node that is ready counts, or the service would move twice.
     let preferred = setup.order.prefix { $0 != me }
-    guard let best = preferred.first(where: { couldSucceed($0, leadership, now) && siteAllowsFailback(to: $0) }),
+    guard
+      let best = preferred.first(where: {
+        Successors.couldSucceed($0, after: self, leadership, now) && siteAllowsFailback(to: $0)
+      }),
       let since = standbys.since(best, now), now >= max(since, sites.unhealthyAt[best] ?? since) + wait
     else { return }
     moveWithBackOff(to: best, now)
@@ -107,12 +101,5 @@ extension ServiceNode {
     let (least, most) = (Self.failbackPauses.lowerBound, Self.failbackPauses.upperBound)
     failbackPause = now >= failbackAt + most ? least : min(failbackPause * 2, most)
     failbackAt = now + failbackPause
-  }
-
-  func couldSucceed(_ node: NodeName, _ leadership: Leadership, _ now: Instant) -> Bool {
-    guard standbys.contains(node, now) else { return false }
-    // An unhealthy leader may be the reason why its probes fail.
-    if let report = copy.report, report.isFit, report.unreachable.contains(node) { return false }
-    return setup.stopsWithLease || (copy.report?.flushed[node] != nil && leadership.record.copies.contains(node))
   }
 }

@@ -1,5 +1,4 @@
-// The hooks for the database of this node, one after another. The next one follows from the state alone, so a hook that was
-// lost, killed or overtaken by events is simply chosen again.
+// The hooks for the database of this node, one after another, and their results. `HookChoice` names the next one.
 
 internal import Primitives
 
@@ -114,65 +113,11 @@ package struct LocalCopy: Hashable, Sendable {
 }
 
 extension ServiceNode {
-  /// The hook to run now, if any.
-  func nextHook(_ now: Instant) -> Hook? {
-    guard hasDatabase else { return nil }
-    if setup.stopsWithLease, !hasLease, copy.mayRun, !isPaused { return now >= copy.retryAt ? .demote : nil }
-    if mustDemote, now >= copy.retryAt { return .demote }
-    if case .leading(let leadership) = phase, leadership.handover?.hasBegun ?? false, !isPaused, now >= copy.retryAt {
-      return .demote
-    }
-    guard let report = copy.report else { return .check }
-    let isDue = now >= copy.checkAt
-    guard now >= copy.retryAt else { return copy.owed != nil || isDue ? .check : nil }
-    if copy.command == .restart { return .restart }
-    // A paused leader still tells its database which replicas acknowledge, or its commits would wait for one that is stopped.
-    if case .leading(let leadership) = phase, leadership.isPromoted || !isPaused || report.role == .leader {
-      return leadership.nextHook(report, isCheckDue: isDue, setup, promised: voter.promised, faults)
-    }
-    if overrides.isResuming, report.role == .stopped { return .demote }
-    // The exempt node follows nobody, because that would bring the discarded writes back.
-    if overrides.knowsPause { return copy.owed != nil || isDue ? .check : nil }
-
-    if report.role == .leader, isDeposed { return .demote }
-    if copy.command == .reinit, report.role != .leader, let leader = rebuildSource { return .rebuild(from: leader) }
-    if report.role == .stopped { return .demote }
-    if !setup.stopsWithLease, let lord = voter.promised?.node, lord != me, report.role != .leader {
-      let isFenced = copy.source == lord || (faults.contains(.readsBeforeFence) && copy.owed != nil)
-      if !isFenced, copy.divergedFrom != lord { return .follow(lord) }
-      // Without its history, a running replica cannot tell whether it has writes that the leader lost.
-      let isKnown = (report.role != .follower || report.history != nil) && !evidence.awaitsLeadersMark
-      if copy.divergedFrom == lord, isKnown, !needsConsent, let leader = rebuildSource {
-        return .rebuild(from: leader)
-      }
-    }
-    return copy.owed != nil || isDue ? .check : nil
-  }
-
-  /// Only a leader that was chosen in the very term that is sealed here: otherwise this copy may be the one that counts.
-  private var rebuildSource: NodeName? {
-    guard copy.owed == nil, let chosen, chosen.stamp.term == voter.promised, chosen.record.leader != me else {
-      return nil
-    }
-    return chosen.record.leader
-  }
-
-  /// A rebuild could destroy writes that only `reinit` or `--accept-loss` may give up.
-  private var needsConsent: Bool {
-    (evidence.knowsLostWrites || evidence.hasOwnWrites) && !faults.contains(.overwritesNewer)
-  }
-
   /// Data of another origin that somebody uses has nothing to do with this service.
   package var holdsForeignData: Bool {
     guard let chosen, let report = copy.report, report.holdsUserData else { return false }
     guard let history = report.history else { return report.role == .leader }
     return history.identity != chosen.record.history.identity
-  }
-
-  /// The database here leads, and must not any more.
-  var isDeposed: Bool {
-    guard let chosen, chosen.record.leader != me, !holdsForeignData else { return false }
-    return voter.accepted.map { $0.stamp <= chosen.stamp } ?? true
   }
 
   mutating func ended(_ hook: Hook, _ outcome: HookOutcome, _ report: CopyReport?, _ now: Instant) {
@@ -239,7 +184,7 @@ extension ServiceNode {
     if !mayLead, voter.record?.leader != me {
       (report.isFit, report.reason) = (false, "it is configured with `promote: no`")
     }
-    if !mayLeadWhileRemoving(after: voter.record) {
+    if !Removal.mayLead(self, after: voter.record) {
       (report.isFit, report.reason) = (false, "it has removed the service")
     }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }

@@ -166,7 +166,7 @@ extension ServiceNode {
     let isLost = evidence.knowsLostWrites
     if hasDatabase || isLost, record.stamp.term.node != me {
       let answer = ServiceMessage.standby(
-        record.stamp.term, isReady: isReady, knowsLostWrites: isLost ? true : nil,
+        record.stamp.term, isReady: Successors.isReady(self), knowsLostWrites: isLost ? true : nil,
         hasOwnWrites: evidence.hasOwnWrites ? true : nil)
       effects.append(.send(answer, to: record.stamp.term.node))
     }

@@ -10,9 +10,16 @@ extension ServiceNode {
 
   /// A restored primary soon writes past the watermark, so the finding holds for as long as its process runs in that term.
   mutating func latchRollback() {
-    guard let report = copy.report, report.role == .leader, let term = voter.record?.term else { return }
-    if evidence.isRolledBack { rolledBack = (report.start, term) }
+    guard let report = copy.report, let term = voter.record?.term else { return }
+    if report.role == .leader, evidence.isRolledBack { rolledBack = (report.start, term) }
+    if report.role == .follower, rolledBack?.start == nil, !report.start.isEmpty { rolledBack?.start = report.start }
+    guard report.role == .leader || report.role == .follower else { return }
     copy.report?.isRolledBack = rolledBack.map { $0 == (report.start, term) } ?? false
+  }
+
+  /// A demotion restarts the database on the same data, so the finding passes to the next process.
+  mutating func carryRollbackOver() {
+    if copy.report?.isRolledBack == true, voter.record?.leader == me { rolledBack?.start = nil }
   }
 
   /// The running database process has led under this record, so its disk has not been replaced.

@@ -8,19 +8,7 @@ extension ServiceNode {
     let hasOtherVoters = next.voters != setup.voters
     setup = next
     // Votes are of folders, which names do not tell.
-    if hasOtherVoters { forgetVotes() }
-  }
-
-  private mutating func forgetVotes() {
-    switch phase {
-    case .following: break
-    case .standing(var candidacy):
-      candidacy.forgetVotes(besides: me)
-      phase = .standing(candidacy)
-    case .leading(var leadership):
-      leadership.forgetVotes(besides: me)
-      phase = .leading(leadership)
-    }
+    if hasOtherVoters { phase.forgetVotes(besides: me) }
   }
 
   /// The term in which hooks act: this node's own while it leads, else the newest that it has sealed.

@@ -43,15 +43,6 @@ extension ServiceNode {
     }
   }
 
-  /// The replicas that may take over at once when the leader's database has ended. A move or a drain still counts.
-  func successorsAfterEnd(of leadership: Leadership) -> [NodeName] {
-    let replicas = leadership.record.commitRule.copies.filter { $0 != me }
-    guard setup.spansSites else { return replicas }
-    if let successor = leadership.handover?.successor, replicas.contains(successor) { return [successor] }
-    if isDraining || !mayLead { return sites.healthiest(of: replicas) }
-    return setup.isPinned ? [] : replicas.filter { !isAtWorseSite($0) }
-  }
-
   /// A candidacy keeps the report of the stopped database. So it gets no verdict, and a new one begins after the restart.
   mutating func awaitsRestart(_ candidacy: Candidacy, _ now: Instant) -> Bool {
     func isBack(_ report: CopyReport?) -> Bool {
@@ -70,7 +61,9 @@ extension ServiceNode {
   mutating func leaveMakeshiftSite(_ now: Instant) {
     if sites[me] == 0 { sites.isMakeshift = false }
     guard sites.isMakeshift, setup.isAutomatic, case .leading(let leadership) = phase,
-      let best = sites.healthiest(of: setup.databases.filter { couldSucceed($0, leadership, now) }).first,
+      let best = sites.healthiest(
+        of: setup.databases.filter { Successors.couldSucceed($0, after: self, leadership, now) }
+      ).first,
       sites[best] < sites[me]
     else { return sites.betterSince = nil }
     let since = sites.betterSince ?? now

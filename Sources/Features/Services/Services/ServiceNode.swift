@@ -4,17 +4,10 @@
 package import Primitives
 
 package struct ServiceNode: Sendable {
-  package enum Phase: Hashable, Sendable {
-    case following
-    /// Has the lease, and asks whether it may lead.
-    case standing(Candidacy)
-    case leading(Leadership)
-  }
-
   package let me: NodeName
   package internal(set) var setup: ServiceSetup
   package internal(set) var voter: RecordVoter
-  package internal(set) var phase = Phase.following
+  package internal(set) var phase = ServicePhase.following
   package internal(set) var hasLease = false
   /// The newest record that is known to be chosen.
   package internal(set) var chosen: StampedRecord?
@@ -61,7 +54,7 @@ package struct ServiceNode: Sendable {
   var watermarkAt = Instant(nanoseconds: .min)
   /// The process that has led in a term, and one that began below that term's watermark.
   var promoted: (start: String, term: Term)?
-  var rolledBack: (start: String, term: Term)?
+  var rolledBack: (start: String?, term: Term)?
   /// Since then this node has waited for its replicas' positions, in one candidacy or several.
   var comparesSince: Instant?
   /// From the leader of that term, for the next promotion.
@@ -161,18 +154,19 @@ package struct ServiceNode: Sendable {
     setGate(now)
     advanceRemoval(now)
     advanceGrace(now)
-    if copy.running == nil, let hook = nextHook(now) {
+    if copy.running == nil, let hook = HookChoice.next(for: self, now) {
       copy.running = hook
       copy.isRunningStale = false
       if case .promote = hook { (copy.mayRun, copy.wasPrimary) = (true, true) }
       copy.isStopPatient = hook == .demote && mayWaitForStop
+      if hook == .demote { carryRollbackOver() }
       // The last report is void: a lease that comes meanwhile does not find a leader here.
       if hook == .demote || hook == .restart { copy.report = nil }
       // A leader keeps its lease meanwhile, and stands again afterwards.
       if hook == .restart { stepDown() }
       effects.append(.run(hook))
     }
-    let wanted = wantsLease(now)
+    let wanted = LeaseWish.stands(self, now)
     if wanted != stands {
       stands = wanted
       effects.append(.standForLease(wanted))
@@ -240,13 +234,13 @@ package struct ServiceNode: Sendable {
           StampedRecord(Stamp(candidacy.term), record.registered(under: setup)), isPromoted: true,
           openAt: hasServed(record) ? 0 : nil), now)
     case .promote(let record):
-      guard mayLeadWhileRemoving(after: candidacy.newest) else { return handOn(to: nil, now) }
+      guard Removal.mayLead(self, after: candidacy.newest) else { return handOn(to: nil, now) }
       guard overrides.allowPromotion(to: record, candidacy, setup.voters) else {
         // The node of `resume --from` needs the lease.
         if now >= standsUntil { handOn(to: nil, now) }
         return
       }
-      if let last = candidacy.record(setup.voters), !mayFollow(last), leasedAt >= invitedUntil {
+      if let last = candidacy.record(setup.voters), !LeaseWish.mayFollow(self, last), leasedAt >= invitedUntil {
         return handOn(to: last.leader, now)
       }
       // A drained node may have won the lease only because it was up first.
@@ -383,7 +377,7 @@ package struct ServiceNode: Sendable {
       return
     }
     let rule = leadership.record.commitRule
-    let replicas = successorsAfterEnd(of: leadership)
+    let replicas = Successors.replicasAfterEnd(on: self, of: leadership)
     if setup.stopsWithLease, !standbys.isEmpty(now) {
       // Processes that are left of the service end first.
       leadership.handover = Handover(isAfterFailure: true)

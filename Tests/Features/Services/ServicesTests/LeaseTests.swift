@@ -94,6 +94,15 @@ extension Stage {
     #expect(stage.node.view == .leading && stage.hook == nil)
   }
 
+  @Test func `is still known as restored after its demotion, whatever it has written since`() {
+    var stage = Stage("n1", setup, voter: voter)
+    stage.tell(.message(.acknowledged(Watermark(term: term("5.n1"), position: 300)), from: node("n2")))
+    stage.pass(seconds: 10, CopyReport(role: .leader, history: history(marks, end: 200), start: "1"))
+    stage.end()
+    stage.look(CopyReport(role: .follower, history: history(marks, end: 400), start: "2"))
+    #expect(stage.node.copy.report?.isRolledBack == true)
+  }
+
   @Test func `has longer after its agent's start`() {
     var stage = restarted()
     stage.pass(seconds: 9.9)

@@ -1,0 +1,57 @@
+// A service ends by majority. A node that has removed it votes in no election any more, but keeps its lease and its fence.
+// Once a majority has done so, no new leader can be registered, and the last one may go on running without a fence.
+
+internal import Primitives
+
+/// The state of a node whose configuration no longer has the service.
+struct Removal: Sendable {
+  private static let retriesPerQuestion: Int64 = 50
+
+  /// The responses to the last question, with the stamp of each voter's record. An earlier vote may have been taken back.
+  var votes: [NodeName: Stamp?] = [:]
+  var askAt: Instant
+  private(set) var hasAsked: Bool = false
+  /// The responses to the question before were a majority.
+  private var hadMajority: Bool = false
+
+  init(askAt: Instant) { self.askAt = askAt }
+
+  /// The state after another question.
+  func askingAgain(at node: ServiceNode, _ now: Instant) -> Removal {
+    var next: Removal = Removal(askAt: now + node.setup.retry * Self.retriesPerQuestion)
+    (next.hasAsked, next.hadMajority) = (true, hasMajority(at: node))
+    return next
+  }
+
+  func hasMajority(at node: ServiceNode) -> Bool {
+    node.setup.voters.isQuorum(node.membersWithout.union(votes.keys).union([node.me]))
+  }
+
+  func isComplete(at node: ServiceNode) -> Bool {
+    // No leader is known, so nothing was started here.
+    guard node.voter.record != nil, !node.faults.contains(.endsAlone) else { return true }
+    let mayRun: Bool = node.setup.stopsWithLease ? node.hasDatabase && node.copy.mayRun : node.mayBePrimary
+    return hasMajority(at: node) && (!mayRun || node.overrides.knowsPause || isLastLeader(node))
+  }
+
+  /// A former leader may not have heard of its successor yet. It has to be demoted before it ends.
+  private func isLastLeader(_ node: ServiceNode) -> Bool {
+    guard let own: StampedRecord = node.voter.accepted, own.record.leader == node.me else { return false }
+    if node.faults.contains(.endsDeposed) { return true }
+    let isChosen: Bool = node.chosen?.stamp.term == own.stamp.term
+    var agreeing: Set<NodeName> = [node.me]
+    for (voter, stamp) in votes {
+      if stamp?.term.node == node.me || isChosen && stamp.map({ $0 <= own.stamp }) ?? true { agreeing.insert(voter) }
+    }
+    // Release 0.3.0 tells no stamp. The lease then rules out a successor.
+    if ProtocolLevel.floor < .numbered, node.hasLease, isChosen, case .leading = node.phase {
+      agreeing.formUnion(node.membersWithout.subtracting(votes.keys))
+    }
+    return node.setup.voters.isQuorum(agreeing)
+  }
+
+  /// A node's vote against new leaders includes itself. Once a majority votes no more, a lease would only put off its demotion.
+  static func mayLead(_ node: ServiceNode, after record: ServiceRecord?) -> Bool {
+    node.removal.map { record?.leader == node.me && !$0.hadMajority && !$0.hasMajority(at: node) } ?? true
+  }
+}
