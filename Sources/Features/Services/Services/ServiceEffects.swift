@@ -90,7 +90,7 @@ package enum ServiceEvent: Sendable {
   case drainedMembers(Set<NodeName>)
   /// The service has left this node's configuration, or is back in it. See `ServiceNode.hasEnded`.
   case removing(Bool)
-  /// By member that reports: whether its report lacks the service.
+  /// By member that reports: whether it runs release 0.3.0, and its report lacks the service.
   case membersWithout([NodeName: Bool])
   /// The service has ended at this node. No event follows.
   case removed

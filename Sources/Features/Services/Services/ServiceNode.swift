@@ -61,7 +61,7 @@ package struct ServiceNode: Sendable {
   var transfer: (after: Term, payload: String)?
   var grace: LeaseGrace = .unknown
   var removal: Removal?
-  /// Their last reports lacked the service.
+  /// Members under release 0.3.0 whose last reports lacked the service.
   var membersWithout: Set<NodeName> = []
   var effects: [ServiceEffect] = []
 

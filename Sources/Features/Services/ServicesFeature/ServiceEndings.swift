@@ -43,8 +43,11 @@ final class ServiceEndings: AgentPart, ClusterReading {
     let (me, all): (NodeName, [ServiceConfiguration]) = (plan.node, roster.lists.all)
     let reports: [NodeName: NodeReport] = all.isEmpty ? [:] : freshReports.filter { $0.key != me }
     for name in all.map(\.name) where ProtocolLevel.floor < .numbered {
+      let lacks: [NodeName: Bool] = reports.mapValues { $0.services?.contains { $0.name == name } != true }
+      // Later releases respond to the lane's own question.
       coordinator.services.setMembersWithout(
-        reports.mapValues { $0.services?.contains { $0.name == name } != true }, of: name)
+        lacks.filter { !$0.value || peers.link.level(of: $0.key) < .numbered && peers.connected.contains($0.key) },
+        of: name)
     }
     if case let ended = coordinator.services.endedServices, !ended.isEmpty {
       roster.update(ended: ended) { coordinator.services.take(.init(plan, $0)) }
