@@ -14,6 +14,7 @@ from support import ROOT
 from support.older_builds import relabel
 
 PAGE = "guides/upgrade.md"
+NOT_RUN = {"afloat apply": "only a witness that goes back to release 0.3.0 needs this step"}
 
 
 def install(guide, package, machine):

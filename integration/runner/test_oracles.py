@@ -10,6 +10,7 @@ ORACLES = {"Violation", "invariant", "assert_sound", "assert_rows", "assert_lead
            "wait_for_rows", "wait_for_archive", "customers", "Ledger", "Soak", "Trials", "Upkeep"}
 # A file, or one function of it.
 EXEMPT = {
+    "features/apply/prove_secrets_upgrade.py": "versions: release 0.3.0, for the secrets of test_witness_secrets.py",
     "guides/test_postgresql_upgrade.py": "versions: PostgreSQL 15 to 17",
     "postgresql/prove_agency.py::test_no_write_is_lost": "soak: three rounds of the events in guides/test_agency.py",
     "postgresql/prove_lived_in.py": "soak: 200 random steps",
