@@ -208,6 +208,7 @@ package enum ConfigurationSummary {
     case .roundRobin: "round robin"
     case .leastConnections: "least connections"
     case .first: "first server with room"
+    case .one: "one writer"
     case .randomTwo: "less loaded of two random servers"
     case .hash(.source): "hash of the source address"
     case .hash(.header(let name)): "hash of the header \(name)"

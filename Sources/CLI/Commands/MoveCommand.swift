@@ -8,19 +8,20 @@ internal import Primitives
 
 struct MoveCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "move", abstract: "Hand a virtual IP or a service over to another node.",
+    commandName: "move", abstract: "Hand a virtual IP or a service over to another node, or change a pool's writer.",
     discussion: """
       If a service and a virtual IP share the name, the service moves with its VIP.
       With `failover: manual`, use this command to replace a leader that has failed.
       For a VIP in a cloud, the command waits up to 90 s for the cloud, and exits with 1 if it does not follow.
       With BGP, it waits up to 10 s for the announcement.
+      For a pool with `balance: one`, name the pool and one of its servers.
       Example: afloat move web n2
       """)
 
-  @Argument(help: "The name of the virtual IP or the service.")
+  @Argument(help: "The name of the virtual IP or the service, or pool/NAME.")
   var name: String
 
-  @Argument(help: "The new holder or leader.")
+  @Argument(help: "The new holder, leader or writer.")
   var node: String
 
   @Flag(
@@ -46,7 +47,7 @@ struct MoveCommand: ParsableCommand {
       .ask(Endpoints.move, APIMoveRequest(vip: name, to: node, force: force ? true : nil))
     let answer: APIMoveAnswer = try response.value()
     if connection.json { Terminal.write(connection.line(response.bytes)) } else { show(answer) }
-    if let confirmation = try client.waitForReach(after: answer), !connection.json {
+    if answer.pool == nil, let confirmation = try client.waitForReach(after: answer), !connection.json {
       Terminal.write(Words.printable(confirmation) + "\n")
     }
   }
@@ -71,10 +72,11 @@ struct MoveCommand: ParsableCommand {
     let from = answer.from.map { " from \($0)" } ?? ""
     let gap =
       answer.gapMilliseconds.map {
-        ", \(Words.milliseconds($0)) without \(answer.service == nil ? "a holder" : "a leader")"
+        ", \(Words.milliseconds($0)) without a \(answer.pool != nil ? "writer" : answer.service == nil ? "holder" : "leader")"
       } ?? ""
     let reset = answer.reset.map { ", \($0) connection\($0 == 1 ? "" : "s") reset" } ?? ""
-    Terminal.write(Words.printable("\(answer.service ?? answer.vip) moved\(from) to \(answer.to)\(gap)\(reset)") + "\n")
+    let subject: String = answer.pool.map { "the writer of \($0)" } ?? answer.service ?? answer.vip
+    Terminal.write(Words.printable("\(subject) moved\(from) to \(answer.to)\(gap)\(reset)") + "\n")
     for warning in answer.warnings ?? [] { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
   }
 }

@@ -179,7 +179,7 @@ package struct Views {
           Cell(server.lastCheck.isEmpty ? "not checked" : server.lastCheck))
       }
     }
-    return table.text(style)
+    return table.text(style) + writers(of: pools)
   }
 
   /// A server may be down by design, in a pool whose check selects a role.

@@ -142,7 +142,7 @@ extension Views {
       ("REQ/S", .right), ("REQUESTS", .right), ("5XX", .right), ("FAILURES", .right), ("P50", .right),
       ("P99", .right), ("LAST CHECK", .left),
     ])
-    var notes = ""
+    var notes = writers(of: pools)
     for pool in pools {
       let counted = figures?.pools.first { $0.name == pool.name }
       let failed: Set<String> = Set(pool.failedServers.map(\.name))

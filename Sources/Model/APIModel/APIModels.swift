@@ -292,6 +292,8 @@ package struct APIPool: Codable, Equatable, Sendable {
   package var label: String?
   /// Absent unless the pool sets `expect_up`.
   package var expectUp: Int?
+  /// Absent unless the pool has `balance: one`.
+  package var writer: APIWriter?
 
   package init(name: String, servers: [APIServer]) {
     self.name = name
@@ -299,7 +301,7 @@ package struct APIPool: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case name, servers, label
+    case name, servers, label, writer
     case expectUp = "expect_up"
   }
 

@@ -190,7 +190,7 @@ package struct APIUndrainAnswer: Codable, Equatable, Sendable {
 
 /// POST /v1/move. Answered when the VIP or service has moved, or with 409 and why not.
 package struct APIMoveRequest: Codable, Equatable, Sendable {
-  /// Or a service, which is meant where both have the name.
+  /// Or a service, which is meant where both have the name. Or a pool with `balance: one`, also as `pool/NAME`.
   package var vip: String
   package var to: String
   /// Overrides the risks of the preflight that allow it.
@@ -211,6 +211,8 @@ package struct APIMoveAnswer: Codable, Equatable, Sendable {
   @OrNull package var gapMilliseconds: Double?
   /// Where it was a service that moved; the gap is then the time without a leader that answers.
   package var service: String?
+  /// Where it was the writer of a pool that moved; `from` and `to` are then servers.
+  package var pool: String?
   /// The connections that the old holder has reset; absent where there are none.
   package var reset: Int?
   /// Absent where there are none.
@@ -224,7 +226,7 @@ package struct APIMoveAnswer: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case vip, from, to, service, warnings, reset
+    case vip, from, to, service, pool, warnings, reset
     case gapMilliseconds = "gap_ms"
   }
 }

@@ -52,6 +52,7 @@ extension Condition {
     case serviceMemberProblem = "service_member_problem"
     // Pools
     case poolOutage = "pool_outage"
+    case noWriter = "no_writer"
     case poolUnreachable = "pool_unreachable"
     case poolStarting = "pool_starting"
     case poolOnFallback = "pool_on_fallback"

@@ -72,6 +72,7 @@ extension Condition.Code {
       Row(.critical)
     // A standby learns the state of the names from the holder of the site's VIP.
     case .nameOutage, .nameConflict, .nameNeedsMove: Row(.critical, needsAllMembers: true)
+    case .noWriter: Row(.critical, needsAllMembers: true)
     case .nameWaiting, .serviceEnding: Row(.degraded, needsAllMembers: true)
     case .serversLockedOut: Row(.degraded)
     case .vipDuplicateAddress:

@@ -190,6 +190,8 @@ package enum BalancerCommand: Codable, Sendable {
   case nameServer
   /// The whole list; it is repeated before its orders end.
   case names([NameOrder])
+  /// The whole list; it is repeated before its orders end. A new `serial` is answered by `writersTaken`.
+  case writers([WriterOrder], serial: UInt64)
   /// Answered by `BalancerReport.figures`.
   case figures(token: UInt64)
   /// Answered by `BalancerReport.cache`.
@@ -302,6 +304,8 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   /// By `pool/server`: the latest error of a server that fails requests, but cannot be ejected.
   package var failingServers: [String: String] = [:]
   package var errorFindings: [ErrorFinding] = []
+  /// By pool with `balance: one`: the name of its writer.
+  package var writers: [String: String] = [:]
 
   package init(pools: [PoolStatus], listeners: [ListenerStatus], warnings: [String]) {
     self.pools = pools
@@ -331,6 +335,8 @@ package enum BalancerReport: Codable, Sendable {
   case proofWanted
   /// The answer to each `BalancerCommand.names`.
   case namesTaken
+  /// No worker has a connection to a former writer.
+  case writersTaken(serial: UInt64)
   case figures(BalancerFigures, token: UInt64)
   case cache(CacheResult, token: UInt64)
   /// See `PageDeletion.id`.

@@ -7,6 +7,8 @@ package enum BalanceAlgorithm: Codable, Equatable, Sendable {
   case leastConnections
   case randomTwo
   case first
+  /// All clients of all members get the same server, the writer.
+  case one
   case hash(HashSubject)
 }
 

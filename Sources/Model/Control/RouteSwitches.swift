@@ -54,7 +54,10 @@ package struct PoolMisfit: Equatable, Sendable {
 extension PoolConfiguration {
   /// Empty if routes of a listener in this mode can go to it.
   package func misfits(in mode: ProxyMode) -> [PoolMisfit] {
-    guard mode == .tcp else { return [] }
+    guard mode == .tcp else {
+      let fault: String = "pool \"\(name)\" has `balance: one`, which an http listener does not support"
+      return balance == .one ? [PoolMisfit(fault: fault, remedy: "set `mode: tcp` in the listener")] : []
+    }
     var found: [PoolMisfit] = []
     if case .hash(let subject) = balance, subject != .source {
       found.append(

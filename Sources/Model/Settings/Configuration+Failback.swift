@@ -33,15 +33,15 @@ extension Configuration {
     }
   }
 
-  /// A check that selects one server, or `balance: first`, leaves the other backups without clients.
+  /// A check that selects one server, `balance: one` or `balance: first` leaves the other backups without clients.
   var backupAdvice: [String] {
     let tcp: Set<String> = poolsReached(in: .tcp)
     return pools.filter { pool in
-      tcp.contains(pool.name) && pool.servers.count(where: \.isBackup) > 1 && pool.balance != .first
+      tcp.contains(pool.name) && pool.servers.count(where: \.isBackup) > 1 && ![.first, .one].contains(pool.balance)
         && pool.mostPassing != 1
     }.map {
       "pool \($0.name): its backups all become active together, so a database would be written at several places "
-        + "(to use one backup at a time, set `balance: first`)"
+        + "(for a single writer, set `balance: one`)"
     }
   }
 

@@ -24,6 +24,7 @@ extension Reader {
       pools.append(pool)
     }
     checkFallbacks(pools, &references)
+    checkWriterCount(pools, field)
     return pools
   }
 
@@ -76,7 +77,7 @@ extension Reader {
           + "(confirm that with `on_down: reset`, or keep the sessions with `on_down: finish`)")
     }
     pool.onFailback = choice(fields["on_failback"], endings) ?? pool.onFailback
-    if pool.servers.contains(where: \.isBackup) {
+    if balance != .one, pool.servers.contains(where: \.isBackup) {
       references.unsetEndings[name] = (fields["on_failback"] == nil, fields["on_down"] == nil)
     }
     let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]
@@ -98,6 +99,7 @@ extension Reader {
     if let passive = fields["passive"] { pool.passive = self.passive(passive) }
     if let queue = fields["queue"] { pool.queue = self.queue(queue) }
     if let fallback = fields["when_all_down"] { pool.whenAllDown = whenAllDown(fallback, of: name, &references) }
+    if balance == .one { completeWriterPool(&pool, fields) }
     return pool
   }
 
@@ -126,6 +128,7 @@ extension Reader {
         field,
         [
           "round_robin": .roundRobin, "least_connections": .leastConnections, "random_two": .randomTwo, "first": .first,
+          "one": .one,
         ],
         besides: ["{hash: source | header NAME | cookie NAME | uri}"], meant: Self.balanceElsewhere)
     }

@@ -13,10 +13,12 @@ extension APIRoutes {
     guard order.state == .drain || order.state == .maint || order.weight == 0 else { return [] }
     let others: [APIServer] = await agent.sources().pools.filter { $0.name == order.pool }.flatMap(\.servers)
     let isLast: Bool = !others.contains { $0.name != order.server && $0.takesNewClients && !$0.isOutlier }
+    let remedy: String =
+      agent.configuration.pools.first { $0.name == order.pool }?.sentinelRemedy.map { ": \($0)" } ?? ""
     return try await agent.admit(isForced: order.force) {
       $0.takeOut { $0.name == order.pool && $1.name == order.server }
     }
-      + (isLast ? ["no other server of pool \(order.pool) takes new clients"] : [])
+      + (isLast ? ["no other server of pool \(order.pool) takes new clients\(remedy)"] : [])
   }
 
   static func preflight(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> Preflight {

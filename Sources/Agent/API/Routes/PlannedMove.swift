@@ -12,6 +12,7 @@ struct PlannedMove {
   private enum Mover {
     case service(ServiceConfiguration, any ServiceControl)
     case holder(NodeName)
+    case writer(PoolConfiguration, any WriterControl)
   }
 
   /// This node's view may lag behind the holder's, as after an undrain or another move.
@@ -28,6 +29,14 @@ struct PlannedMove {
     let file: Configuration = agent.configuration
     let service: ServiceConfiguration? =
       file.services.first { $0.name == request.vip } ?? file.services.first { $0.vip == request.vip }
+    if service == nil, !file.vips.contains(where: { $0.name == request.vip }),
+      let pool = file.pools.first(where: { $0.balance == .one && [$0.name, "pool/\($0.name)"].contains(request.vip) }),
+      let writers: any WriterControl = agent.parts.first(offering: (any WriterControl).self)
+    {
+      preflight = Preflight(steps: try writers.steps(ofMoving: pool, to: request.to), warnings: [])
+      (self.request, self.agent, mover, expected) = (request, agent, .writer(pool, writers), [])
+      return
+    }
     let target: NodeName = try Self.target(of: request, isService: service != nil, file)
     var (steps, risks): ([String], [Risk])
     if let service, let services: any ServiceControl = agent.services {
@@ -59,6 +68,7 @@ struct PlannedMove {
     var answer: APIMoveAnswer
     switch mover {
     case .service(let service, let services): answer = try await services.move(service, request)
+    case .writer(let pool, let writers): answer = try await writers.move(pool, request)
     case .holder(agent.node): answer = try await agent.controls.move(request)
     case .holder(let holder):
       guard let others: any OtherMembers = agent.others else {
@@ -84,6 +94,10 @@ struct PlannedMove {
     }
     let members: [NodeName] = (file.cluster?.members ?? []).map(\.name)
     if let member: NodeName = members.first(where: { $0.text == request.to }) { return member }
+    if file.pools.contains(where: { $0.balance == .one && $0.name == request.vip }) {
+      throw Refusal(
+        .notFound, "there is no member \(request.to) (to move the writer, run afloat move pool/\(request.vip) SERVER)")
+    }
     let known: String = members.map(\.text).joined(separator: ", ")
     throw Refusal(.notFound, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
   }

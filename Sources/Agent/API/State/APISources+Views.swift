@@ -135,6 +135,12 @@ extension APISources {
           return shown
         })
       (shown.label, shown.expectUp) = (pool.labelled?.label, pool.expectUp)
+      shown.writer = self.shown.pools.first { $0.name == pool.name }?.writer
+      if let writer: String = shown.writer?.server {
+        for (place, server) in shown.servers.enumerated() where [.up, .backup].contains(server.state) {
+          shown.servers[place].state = server.name == writer ? .up : .backup
+        }
+      }
       // The link is the check of a way to another site.
       if let site = configuration.dns?.detours.first(where: { $0.via == pool.name })?.site,
         let absence = self.shown.dns?.sites.first(where: { $0.name == site })?.absence

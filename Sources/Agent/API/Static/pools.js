@@ -24,7 +24,7 @@ function assess(page, pool) {
   });
   const servers = worstFirst(all, (server) => server.tone);
   const found = matching(page, SEARCH, servers, (one) => `${pool.name}/${one.name} ${one.address} ${one.state} ${one.last_check}`);
-  return { name: pool.name, servers, found, tone: servers[0]?.tone ?? "warn" };
+  return { name: pool.name, writer: pool.writer, servers, found, tone: servers[0]?.tone ?? "warn" };
 }
 
 function stateCells(pool, { state, tone, weight, figures, last_check, exclusion }) {
@@ -61,6 +61,11 @@ function curve(rates) {
   return h("div.curve", rates.length > 1 && [note(`Recent peak ${rate(peak)}/s`), h("svg", frame, h("polyline", { points }))]);
 }
 
+function writerLine({ server, cause, confirmed }) {
+  if (!server) return h("div.line", mark("warn", "no writer is chosen yet"));
+  return h("div.line", mark(confirmed ? "good" : "warn", `writer ${server}${confirmed ? "" : ", not confirmed"}`), note(`because ${cause}`));
+}
+
 function poolView(page, pool) {
   const figures = page.feed.traffic.of(pool.name);
   const states = [...new Set(pool.servers.map((server) => server.state))];
@@ -69,6 +74,7 @@ function poolView(page, pool) {
   const [shown, more] = firstOf(page, `pool ${pool.name}`, pool.found, FIRST_ROWS);
   return h("div.pool", { key: pool.name },
     h("div.line", h("h3", pool.name), states.length ? states.map(tally) : mark("warn", "no server")),
+    pool.writer && writerLine(pool.writer),
     h("div.line",
       h("dl",
         figure("Requests/s", rate(figures?.rate)), figure("5xx", percent(figures?.errorShare)),

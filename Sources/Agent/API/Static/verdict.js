@@ -15,7 +15,7 @@ const CAUSES = [
   "core_unreachable", "servers_unreachable", "site_unreachable",
   "voters_not_agreed", "no_majority", "no_elector", "split_brain",
   "certificate_unusable", "service_member_problem", "service_no_leader", "servers_down", "server_down", "server_failing",
-  "pool_outage",
+  "pool_outage", "no_writer",
 ];
 
 // The margin is a consequence of the other reasons, so it belongs to the summary.

@@ -68,7 +68,8 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       members: members, drains: intents.drains, maximumDraining: plan.maximumDraining,
       losses: view.losses(of: node, for: origin))
     admission.brokenLinks = Set(cluster.state.networkFaults.links.map { Set($0.nodes) })
-    if !plan.services.isEmpty || plan.cluster.vips.contains(where: { $0.servers == .leaseHolder }) {
+    let hasWriters: Bool = voterSet.names.count > 2 && plan.balancer?.pools.contains { $0.balance == .one } == true
+    if hasWriters || !plan.services.isEmpty || plan.cluster.vips.contains(where: { $0.servers == .leaseHolder }) {
       admission.voters = voterSet.names
     }
     risks = admission.risks(of: node) + risks

@@ -136,7 +136,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       controls.setOtherAddresses(otherAddresses.byMember)
       cluster.refillPools()
     }
-    if let own = serving(view), let pools = view.balancer?.pools, view.elector != nil {
+    if let own = serving(view), let pools = view.balancer?.servingPools, view.elector != nil {
       let shared: [String] = plan.cluster.vips.with(.all).map(\.name)
       let isStandby: Bool =
         !own.holdsVIP || (view.elector?.vips ?? []).allSatisfy { $0.role != .holder || shared.contains($0.name) }
@@ -214,7 +214,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     let holdsVIP = (view.elector?.vips ?? []).contains { vip in
       vip.role == .holder && !plan.services.contains { $0.vip == vip.name }
     }
-    var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
+    var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.servingPools ?? [])
     state.gap = listenersGap(at: binds) ?? poolGrader.gap(shared: { sharedPools }, now: Clock.monotonic)
     let partial = files.compactMap(\.missingFiles).first?.cause
     if state.gap == nil, let partial { (state.gap, state.isGapPartial) = (partial, true) }

@@ -17,6 +17,7 @@ package final class Supervisor: ChildControls {
   enum Command: Sendable {
     case orders([ServerOrder])
     case switches([RouteSwitch])
+    case writers([WriterOrder], serial: UInt64)
     case draining(Bool, DrainReason)
     case intentsDigest(UInt64)
     case voters(VoterStanding)
@@ -158,6 +159,7 @@ package final class Supervisor: ChildControls {
   package func changes() -> AsyncStream<Void> { board.changes() }
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
+  package func setWriters(_ orders: [WriterOrder], serial: UInt64) { post(.writers(orders, serial: serial)) }
   package func setDraining(_ draining: Bool, for reason: DrainReason) { post(.draining(draining, reason)) }
   package func deferDrain(of vips: [VIPConfiguration]) {
     post(.pulse(.deferDrain(vips.map(\.name))))

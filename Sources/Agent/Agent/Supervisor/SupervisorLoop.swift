@@ -209,6 +209,8 @@ final class SupervisorLoop {
       nameOrders = orders
       // Orders are repeated, so a slow balancer is spared a backlog of old ones.
       if balancer.isReady, !balancer.hasWaiting { tellBalancer(.names(orders)) }
+    case .writers(let orders, let serial):
+      if balancer.isReady, !balancer.hasWaiting { tellBalancer(.writers(orders, serial: serial)) }
     case .tls(let changes, let whole):
       Privileges.atNormalPriority { tls = whole }
       for update in changes { balancer.queue(large: BalancerCommand.tls(update)) }

@@ -112,6 +112,7 @@ extension SupervisorLoop {
         isEjected ? "outlier_ejected" : "outlier_returned", subject: subject, cause: cause,
         level: isEjected ? .warning : .info)
     case .namesTaken: supervisor.unconfirmedNames.withLock { $0 = nil }
+    case .writersTaken(let serial): notify(.writersTaken(serial: serial))
     case .proofWanted: notify(.proofWanted)
     case .pagesDeleted(let ids): notify(.pagesDeleted(ids))
     case .figures(let answer, let token): questions.figures.answer(token, with: answer)

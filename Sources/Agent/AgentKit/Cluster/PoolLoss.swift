@@ -15,13 +15,18 @@ package struct PoolLoss: Equatable, Sendable {
   package var missing: [String]
   /// The pool that takes its clients when it has no server, if one can.
   package var standIn: String?
+  /// See `PoolConfiguration.sentinelRemedy`.
+  package var remedy: String?
 
-  package init(pool: String, total: Int, left: Int, missing: [String] = [], standIn: String? = nil) {
+  package init(
+    pool: String, total: Int, left: Int, missing: [String] = [], standIn: String? = nil, remedy: String? = nil
+  ) {
     self.pool = pool
     self.total = total
     self.left = left
     self.missing = missing
     self.standIn = standIn
+    self.remedy = remedy
   }
 
   /// The node has all its servers that work.
@@ -73,7 +78,7 @@ package struct PoolLoss: Equatable, Sendable {
       }
       return PoolLoss(
         pool: pool.name, total: pool.servers.count, left: others.count - missing.count, missing: missing,
-        standIn: standIn?.name)
+        standIn: standIn?.name, remedy: pool.sentinelRemedy)
     }
   }
 
@@ -81,7 +86,8 @@ package struct PoolLoss: Equatable, Sendable {
   package var risk: Risk? {
     guard isOutage, !missing.isEmpty else { return nil }
     return Risk(
-      .lastServer, "pool \(pool) has no other working server: \(missing.shortList)", remedy: "restore a server first",
+      .lastServer, "pool \(pool) has no other working server: \(missing.shortList)",
+      remedy: "\(remedy ?? "restore a server") first",
       price: "the clients of pool \(pool) will not be served")
   }
 

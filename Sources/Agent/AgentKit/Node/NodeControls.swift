@@ -49,6 +49,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func setOrders(_ orders: [ServerOrder])
   /// The whole list of routes that operators sent elsewhere. Kept over restarts of the balancer.
   func setSwitches(_ switches: [RouteSwitch])
+  /// See `BalancerCommand.writers`. The caller repeats it, so a new or busy balancer may miss one.
+  func setWriters(_ orders: [WriterOrder], serial: UInt64)
   /// While any reason holds, this node gives its VIPs away and takes none. Kept over restarts of the elector.
   func setDraining(_ draining: Bool, for reason: DrainReason)
   /// A drain leaves these VIPs here for now, and each of their connections ends after its request. Each call closes the idle ones.
@@ -83,6 +85,7 @@ package protocol NodeControls: AnyObject, Sendable {
 
 extension NodeControls {
   package func deferDrain(of vips: [VIPConfiguration]) {}
+  package func setWriters(_ orders: [WriterOrder], serial: UInt64) {}
   package func extendStop(by time: TimeSpan) {}
   package func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source) {}
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) {}

@@ -127,4 +127,6 @@ package enum ChildNotice: Sendable {
   case proofWanted
   /// See `PageDeletion.id`.
   case pagesDeleted([UInt64])
+  /// See `BalancerReport.writersTaken`.
+  case writersTaken(serial: UInt64)
 }

@@ -37,6 +37,15 @@ extension Explainer {
       "it has \(Words.count(server.connections, "connection")) from this node; "
         + "requests: \(server.requests), failures: \(server.failures)"
     )
+    if let writer: APIWriter = pool.writer {
+      result.why.insert("pool \(pool.name) has `balance: one`: \(writer.words(now: now))", at: 0)
+      if server.name == writer.server {
+        result.changes.append("another server takes over when this one is down or drained for most voters")
+      } else if server.takesNewClients {
+        result.changes.append("`afloat move pool/\(pool.name) \(server.name)` makes it the writer")
+      }
+      return result
+    }
     let others = pool.servers.filter { $0.name != server.name && $0.takesNewClients && !$0.isOutlier }
     let primaries = others.filter { $0.state == .up }
     if server.state == .up, server.weight > 0, !server.isOutlier {

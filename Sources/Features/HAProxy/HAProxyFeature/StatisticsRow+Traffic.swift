@@ -102,7 +102,7 @@ extension PoolConfiguration {
     case .roundRobin: "roundrobin"
     case .leastConnections: "leastconn"
     case .randomTwo: "random"
-    case .first: "first"
+    case .first, .one: "first"
     case .hash(.source): "source"
     case .hash(.uri): "uri"
     case .hash(.header): "hdr"

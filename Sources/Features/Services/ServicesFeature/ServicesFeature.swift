@@ -22,8 +22,9 @@ package enum ServicesFeature: Feature {
         if !answer.reason.isEmpty { context.logger.warning("\(answer.reason)") }
       }
       let units: UnitGuard = UnitGuard(context, roster: roster)
+      let writers: WriterController = WriterController(context)
       guard let cluster = context.cluster else {
-        return [units, ServiceRoutes(coordinator: nil, board: context.board)]
+        return [units, ServiceRoutes(coordinator: nil, board: context.board), writers]
       }
       let promotions: PendingPromotions = PendingPromotions()
       let coordinator = ServiceCoordinator(cluster, roster: roster, directory: context.stateDirectory) {
@@ -39,7 +40,7 @@ package enum ServicesFeature: Feature {
         units, FormerReplica(coordinator: coordinator, context: context), coordinator,
         ServiceEndings(coordinator, plan: context.plan),
         PasswordController(coordinator: coordinator), HealthPorts(coordinator: coordinator, promotions: promotions),
-        ServiceRoutes(coordinator: coordinator, board: context.board),
+        ServiceRoutes(coordinator: coordinator, board: context.board), writers,
       ]
     }
   }

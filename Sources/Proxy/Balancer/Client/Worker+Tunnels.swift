@@ -99,6 +99,7 @@ extension Worker {
     if upstream.exists { releaseServer(upstream, upstreams[upstream], reuse: false) }
     if !isOurFault { noteFailure(client, of: server, failure) }
     let pool = snapshot.servers[server].pool
+    if snapshot.pools[pool].terms.hasOneWriter { return awaitWriter(index, client) }
     let action = decideRetry(.connectFailed(isRefused: failure == .refused), client, pool)
     let isFree = action == .otherServer(isFree: true) || action == .otherServerOrPause(isFree: true)
     if action != .giveUp, action != .pause, client.pointee.exchange.tried.insert(server.offset),
@@ -154,6 +155,7 @@ extension Worker {
     let server = client.pointee.upstream
     if !server.exists || upstreams[server].pointee.phase != .tunnel { return }
     let upstream = upstreams[server]
+    if !writerLeases.isEmpty && !mayRelay(to: upstream.pointee.server) { return endExpiredWriterLeases() }
     var upCount = 0
     var downCount = 0
     var spliced = 0

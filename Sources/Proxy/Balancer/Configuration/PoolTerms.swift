@@ -44,8 +44,11 @@ struct PoolTerms {
   var cookieIsSetByServer = false
   var portOffset: Int?
   var speaksHTTP2 = false
-  /// No server is chosen after the pool's entry in `SharedState.leaseEnds`.
+  /// One of the next two holds, so that other pools pay for a single test.
   var isLeased = false
+  /// No server is chosen after the pool's entry in `SharedState.leaseEnds`.
+  var isLeasedToSite: Bool = false
+  var hasOneWriter: Bool = false
   var fencesBackups: Bool = false
   var queueFull = Text.empty
   var queueLate = Text.empty
@@ -64,7 +67,9 @@ struct PoolTerms {
     sorry = SorrySite(pool, memory)
     cookieIsSetByServer = pool.cookieSetByServer
     portOffset = pool.portOffset
-    isLeased = pool.leasedTo != nil
+    hasOneWriter = pool.balance == .one
+    isLeased = pool.leasedTo != nil || hasOneWriter
+    isLeasedToSite = pool.leasedTo != nil
     fencesBackups = pool.onFailback == .reset
     speaksHTTP2 = pool.protocol == .h2
     if case .hash(let subject) = pool.balance {

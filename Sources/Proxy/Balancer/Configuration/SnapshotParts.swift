@@ -226,7 +226,7 @@ extension BalanceAlgorithm {
     case .roundRobin: .roundRobin
     case .leastConnections: .leastConnections
     case .randomTwo: .randomTwo
-    case .first: .first
+    case .first, .one: .first
     case .hash: .hash
     }
   }

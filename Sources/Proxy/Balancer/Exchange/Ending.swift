@@ -62,6 +62,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case lastGoodCopy
   case bodyShed
   case failback
+  case writerChanged
 
   /// The last server has not taken the connection.
   var isOfConnecting: Bool {
@@ -127,6 +128,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .authBusy: "too many passwords wait to be checked"
     case .lastGoodCopy: "request failed, answered by the last good copy"
     case .bodyShed: "slow request body was reset because connections ran short"
+    case .writerChanged: "connection was reset because its server is no longer the confirmed writer"
     case .failback: "connection to backup was reset because a regular server is up"
     }
   }
@@ -162,7 +164,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .fileCutOff: "LD"
     case .tunnelServerDown: "DD"
     case .bodyShed: "KH"
-    case .failback: "UD"
+    case .failback, .writerChanged: "UD"
     case .stopped, .termsChanged: "KD"
     }
   }

@@ -52,6 +52,7 @@ struct Housekeeper: ~Copyable {
   private var rates = RateBook()
   private var meters: ProxyMeters = ProxyMeters()
   private var ejections = EjectionWatch()
+  private var writers: WriterDispatch = WriterDispatch()
   private var logLosses = LogLosses()
   private var backlog = ReportQueue()
   private var quietening: [Quietening] = []
@@ -201,8 +202,9 @@ struct Housekeeper: ~Copyable {
         if error.code != SystemError.connectionReset { Console.error("afloat-balancer: \(error)") }
         agentIsGone = true
         poller.remove(control.descriptor.raw)
-        // The next agent needs the port.
+        // The next agent needs the port, and cannot know of these connections when it confirms another writer.
         sites.server?.use(sockets: [])
+        writers.pass([], serial: 0, to: plane)
         stop(now + Self.drainWithoutAgent)
       } catch {
         report(.failed("cannot read a command from the agent: \(error)"))
@@ -224,6 +226,7 @@ struct Housekeeper: ~Copyable {
       note(registry.apply(orders, now: now), now)
       adjust(now) { $0.weights = orders.filter { $0.weight != nil } }
     case .switches(let switches): adjust(now) { $0.switches = switches }
+    case .writers(let orders, let serial): writers.pass(orders, serial: serial, to: plane)
     case .cache(let request, let token):
       if let result = plane.cache.handle(request, token: token) { report(.cache(result, token: token)) }
     case .quieten(let token, let addresses, let span):
@@ -338,6 +341,7 @@ struct Housekeeper: ~Copyable {
     for (worker, report) in plane.reports.takeAll() {
       switch report {
       case .tookOver(let generation): tookOver(plane.tookOver(generation, worker: worker))
+      case .writersTaken(let serial): if let done = writers.confirm(serial, by: worker, plane) { self.report(done) }
       case .inUse(let use, let token): plane.noteUse(use, token: token, worker: worker)
       case .quietened(let token): quietened(token, by: worker)
       case .filterRefused(let addresses, let error): askForFilter(addresses, error)
@@ -409,7 +413,7 @@ struct Housekeeper: ~Copyable {
       status.hostOutages = plane.shared.nameFailures.outages(now: now)
       status.failingServers = ejections.last.failingServers
       status.cache = plane.cache.status(pools: plane.configuration.pools, now: now)
-      status.errorFindings = ejections.last.findings
+      (status.errorFindings, status.writers) = (ejections.last.findings, writers.names)
       report(.status(status))
       if let pages = plane.cache.takeDeletions(now: now) { report(.pagesDeleted(pages)) }
     }

@@ -19,7 +19,10 @@ extension Worker {
   mutating func chooseServer(_ client: Client, isWaiting: Bool = false) -> (server: ServerSlot, cause: ChoiceCause) {
     let slot = client.pointee.exchange.pool
     let pool = snapshot.pools.at(slot)
-    if pool.pointee.terms.isLeased, let cause = causeWithoutLease(slot) { return (.nobody, cause) }
+    if pool.pointee.terms.isLeased {
+      if let cause = causeWithoutLease(slot) { return (.nobody, cause) }
+      if pool.pointee.terms.hasOneWriter { return chooseWriter(in: slot, isWaiting: isWaiting) }
+    }
     if client.pointee.pinned.exists, let own = pinnedServer(client, in: slot) { return own }
     var tried = client.pointee.exchange.tried
     if tried.count > 0 { tried = tried.renumbered { place(of: ServerSlot($0), in: slot) } }
@@ -59,6 +62,7 @@ extension Worker {
   /// Routes change a moment after the lease's end, and do not cover queues, retries and stand-ins. So the clock is read here.
   @inline(never)
   private func causeWithoutLease(_ pool: PoolSlot) -> ChoiceCause? {
+    guard snapshot.pools[pool].terms.isLeasedToSite else { return nil }
     let (time, end) = (Clock.boot.nanoseconds, shared.leaseEnds[pool].load(ordering: .relaxed))
     return time < end ? nil : time < -end ? .allFull : .notActive
   }

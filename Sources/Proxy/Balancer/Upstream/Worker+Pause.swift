@@ -24,7 +24,7 @@ extension Worker {
   mutating func endPause(_ index: ClientIndex, _ client: Client) {
     precondition(client.pointee.exchange.retries.hasFailedToConnect, "only a pause leaves a request without a server")
     let (pool, last) = (client.pointee.exchange.pool, client.pointee.lastServer)
-    let place = last.exists ? place(of: last, in: pool) : -1
+    let place = last.exists && !snapshot.pools[pool].terms.hasOneWriter ? place(of: last, in: pool) : -1
     if place >= 0, tables[pool].takesSticky(place, now), !(snapshot.pools[pool].terms.isLeased && hasLostLease(pool)) {
       if client.pointee.phase == .tunnel { return openTunnel(index, client, to: last) }
       return sendAndReadOn(index, client, to: last)

@@ -276,6 +276,7 @@ enum WorkerCommand: Sendable {
   case trustChanged
   /// The server has failed its checks, and its pool says `on_down: reset`.
   case resetTunnels(ServerSlot)
+  case writers([WriterLease], serial: UInt64)
   /// From the password checker. Wrong credentials have no user.
   case passwordChecked(EventToken, PasswordChecker.Key, user: [UInt8]?)
   case visit(Visit)
@@ -294,6 +295,7 @@ enum WorkerReport: Sendable {
   case pageInDoubt(PageURL, listener: String, port: UInt16)
   case controlRequest(ControlRequest, server: ServerSlot)
   case tookOver(generation: UInt64)
+  case writersTaken(serial: UInt64)
   case inUse(SlotUse, token: UInt64)
   case quietened(token: UInt64)
   /// The kernel does not let us filter SYNs to these addresses.

@@ -57,6 +57,7 @@ extension Worker {
     }
     dropRetiredPinned()
     if snapshot.pools.slots.contains(where: { tables[$0].fencesBackups }) { resetFencedBackups() }
+    if snapshot.pools.contains(where: \.terms.hasOneWriter) { leaveFormerWriters() }
     endOutdatedSessions()
     endOutdatedCarriers()
     // Connections of removed listeners are not closed where they wait: a request may be on its way. Their next answer is

@@ -152,6 +152,8 @@ struct Worker: ~Copyable {
   /// When slow starts go on; `never` while there are none.
   var nextRamp = TimerWheel.never
   var handover = Handover()
+  var writerLeases: [WriterLease] = []
+  var writerSerial: UInt64 = 0
   /// Clients that linger though they were refused.
   var refusedCount = 0
   /// Where clients connected to as a proxy before us has said, by their places.
@@ -236,6 +238,7 @@ struct Worker: ~Copyable {
       counters.turns.pointee.increase()
       progress.advance()
       readClock()
+      if !writerLeases.isEmpty { endExpiredWriterLeases() }
       if count > 1 { dropSpoiledConnections(count) }
       if count >= Self.smallestBatchReadAhead { readAhead(count) }
       var position = 0
@@ -359,6 +362,7 @@ struct Worker: ~Copyable {
           reports.post(.failed("cannot listen: \(error)"), from: index)
         }
       case .resetTunnels(let server): resetTunnels(to: server)
+      case .writers(let leases, let serial): take(leases, serial: serial)
       case .serve(let pool): queueIsDue(pool)
       case .closeIdle(let server, let count): closeIdle(server, atMost: count)
       case .trustChanged:

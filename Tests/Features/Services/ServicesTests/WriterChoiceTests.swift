@@ -1,0 +1,53 @@
+// The votes that replace the writer of a pool, and those that do not.
+
+import Primitives
+import Services
+import Testing
+
+@Suite struct `The choice of a writer` {
+  private let names = ["n1", "n2", "n3"].compactMap { NodeName($0) }
+
+  /// Each vote has a letter for each of the servers a, b and c: up, down, leaving or `?`. The first vote is this node's.
+  private func writer(after votes: [String], from present: String?) -> String? {
+    let now = Instant(nanoseconds: 0)
+    let record = present.map {
+      WriterRecord(term: Term(counter: 1, node: names[0]), server: $0, cause: "", unixMilliseconds: 0)
+    }
+    func view(_ vote: String?) -> WriterNode.View {
+      let verdicts: [Character: WriterVerdict] = ["u": .up, "d": .down, "l": .leaving, "?": .unknown]
+      let servers = vote.map {
+        zip(["a", "b", "c"], $0).map { WriterChoice.Server(address: $0, name: $0, verdict: verdicts[$1]!) }
+      }
+      return WriterNode.View(granters: VoterLists(names), voters: names, servers: servers, unixMilliseconds: 0)
+    }
+    var nodes = names.map { WriterNode(me: $0, members: names, stored: record, life: 1, now: now) }
+    for index in votes.indices.dropFirst() {
+      _ = nodes[index].handle(.tick, view(votes[index]), now: now)
+      let report = nodes[index].report(for: names[0])
+      _ = nodes[0].handle(.report(report, from: names[index]), view(nil), now: now)
+    }
+    _ = nodes[0].handle(.tick, view(votes[0]), now: now)
+    return nodes[0].record?.server
+  }
+
+  @Test(arguments: [
+    (["duu", "duu", "uuu"], "b"), (["luu", "luu"], "b"), (["ddu", "ddu", "duu"], "c"),
+    // A witness that reaches no server.
+    (["duu", "ddd"], "b"),
+  ])
+  func `replaces a writer that most voters cannot use`(votes: [String], next: String) {
+    #expect(writer(after: votes, from: "a") == next)
+  }
+
+  @Test(arguments: [
+    ["duu", "uuu", "uuu"], ["duu", "uuu"], ["duu", "???"], ["duu"], ["ddd", "ddd", "ddd"], ["uuu", "ddd", "ddd"],
+    // Only one of the members that see a master has seen the new one.
+    ["dud", "ddd", "udd"],
+  ])
+  func `keeps the writer`(votes: [String]) { #expect(writer(after: votes, from: "a") == "a") }
+
+  @Test func `waits for the first checks, and then goes by the file's order`() {
+    #expect(writer(after: ["?uu", "uuu"], from: nil) == nil)
+    #expect(writer(after: ["uuu", "uuu"], from: nil) == "a")
+  }
+}

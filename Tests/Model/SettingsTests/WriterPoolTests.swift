@@ -1,0 +1,38 @@
+// Pools with `balance: one`: their defaults, and the settings that they refuse.
+
+import Control
+import Primitives
+import Settings
+import Testing
+
+@Suite struct `Settings of a pool with one writer` {
+  private func file(_ keys: String, mode: String = "tcp", servers: String = "{a: '192.0.2.21:6379'}") -> String {
+    "listeners: {db: {bind: ['*:7000'], mode: \(mode), pool: db}}\n"
+      + "pools: {db: {balance: one, \(keys), servers: \(servers)}, other: {servers: {a: '192.0.2.9:1'}}}\n"
+  }
+
+  @Test(arguments: [
+    "affinity: source", "slow_start: 5s", "when_all_down: {pool: other}", "on_down: finish", "passive: {failures: 3}",
+  ])
+  func `refuse a key that contradicts it`(_ key: String) {
+    #expect(errors(file(key)).joined().contains("cannot be used with `balance: one`"))
+  }
+
+  @Test func `need a tcp listener and fixed servers`() {
+    #expect(errors(file("check: tcp", mode: "http")).joined().contains("set `mode: tcp`"))
+    #expect(
+      errors(file("check: tcp", servers: "{dns: db.example, port: 1}")).joined().contains("the same fixed servers"))
+    let many = (1...17).map { "s\($0): '192.0.2.\($0):1'" }.joined(separator: ", ")
+    #expect(errors(file("check: tcp", servers: "{\(many)}")).joined().contains("at most 16"))
+  }
+
+  @Test(arguments: [("", 250), (", every: 1s", 1_000)])
+  func `ask the Sentinels often`(_ timing: String, _ milliseconds: Int64) throws {
+    let text = file(
+      "on_down: reset, passive: none, check: {redis: {sentinels: {master: m, at: '192.0.2.1:1'}}\(timing)}")
+    let pool = try Configuration.parse(Array(text.utf8), file: "/afloat.yaml").pools[0]
+    #expect(
+      pool.check.every == .milliseconds(milliseconds) && pool.check.down == pool.check.every && pool.check.rise == 1)
+    #expect(pool.queue.timeout == .seconds(30))
+  }
+}
