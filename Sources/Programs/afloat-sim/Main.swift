@@ -5,6 +5,7 @@
 import ClusterNode
 import Glibc
 import Primitives
+import Services
 import Simulator
 
 @main
@@ -28,6 +29,7 @@ struct Main {
     let steeringFault = plant.flatMap { SteeringFault(rawValue: $0) }
     let fitnessFault = plant.flatMap { FitnessFault(rawValue: $0) }
     let placementFault = plant.flatMap { PlacementFault(rawValue: $0) }
+    let writerFault: WriterNode.Fault? = plant.flatMap { WriterNode.Fault(rawValue: $0) }
     let isSound = arguments.allSatisfy { argument in
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
@@ -45,6 +47,8 @@ struct Main {
       case _ where arguments.contains("--fitness"): argument == "--fitness" || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--placement"): placementFault != nil
       case _ where arguments.contains("--placement"): argument == "--placement" || !argument.hasPrefix("-")
+      case "--plant" where arguments.contains("--writers"): writerFault != nil
+      case _ where arguments.contains("--writers"): argument == "--writers" || !argument.hasPrefix("-")
       case "--zone": ZoneSimulation.serverCounts.contains(zone ?? 0)
       case "--plant" where zone != nil: zoneFault != nil
       case _ where zone != nil: !argument.hasPrefix("-")
@@ -74,6 +78,7 @@ struct Main {
     if arguments.contains("--steering") { return search(PlainWorld.steering(fault: steeringFault), seeds, from: first) }
     if arguments.contains("--fitness") { return search(PlainWorld.fitness(fault: fitnessFault), seeds, from: first) }
     if arguments.contains("--placement") { return search(PlacementWorld(fault: placementFault), seeds, from: first) }
+    if arguments.contains("--writers") { return search(PlainWorld.writers(fault: writerFault), seeds, from: first) }
     if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
     var setup = SimulationSetup(
@@ -92,7 +97,7 @@ struct Main {
              afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --alerts|--drains [--seeds N] [--seed FIRST]
-             afloat-sim --sites|--apply|--cloud|--steering|--fitness|--placement [--seeds N] [--seed FIRST] [--plant FAULT]
+             afloat-sim --sites|--apply|--cloud|--steering|--fitness|--placement|--writers [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --firewall
         --seeds      histories to run: 100, or 1 with --seed
         --seed       the first of them: 1
@@ -111,6 +116,7 @@ struct Main {
         --steering   connections that members pass to each other, with the election
         --fitness    partial faults and the comparison of members, with the election
         --placement  the published successors and reasons, and the wait before a stop, with the election
+        --writers    the one writer of a pool, instead of the election
         --firewall   verdicts of this host's rules about the packets on standard input
         --plant      a known fault
       """)
@@ -122,6 +128,7 @@ struct Main {
     print("faults of clouds: \(PlainWorld.cloudFaults.joined(separator: ", "))")
     print("faults of fitness: \(FitnessFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of placement: \(PlacementFault.allCases.map(\.rawValue).joined(separator: ", "))")
+    print("faults of writers: \(WriterNode.Fault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of steering: \(SteeringFault.allCases.map(\.rawValue).joined(separator: ", "))")
   }
 

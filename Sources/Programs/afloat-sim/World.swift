@@ -160,6 +160,14 @@ struct PlainWorld: World {
     }
   }
 
+  /// The members of a pool with `balance: one`.
+  static func writers(fault: WriterNode.Fault?) -> PlainWorld {
+    PlainWorld(label: "changes of writers") { seed in
+      let outcome: WriterSimulation = WriterSimulation(seed: seed, fault: fault)
+      return (outcome.violation, outcome.log, outcome.changeCount)
+    }
+  }
+
   /// Two or three sites, with or without a majority.
   static func sites(fault: String?) -> PlainWorld {
     PlainWorld(label: "faults") { seed in
