@@ -205,6 +205,16 @@ import Testing
     #expect(advice.contains { $0.contains(words) }, "\(advice)")
   }
 
+  @Test(arguments: ["", " backup"]) func `a table with one entry becomes one writer`(_ option: String) throws {
+    let servers = (1...3).map { "server s\($0) 192.0.2.2\($0):3306 check on-marked-down shutdown-sessions\(option)\n" }
+    let (yaml, notes) = try translate(
+      "listen db\nmode tcp\nbind :3306\nbalance leastconn\nstick-table type ip size 1\nstick on dst\n"
+        + servers.joined())
+    let pools = try Configuration.parse(Array(yaml.utf8), file: "/afloat.yaml").pools
+    #expect(pools.count == 1 && yaml.contains("balance: one") && yaml.contains("192.0.2.23"), "\(yaml)")
+    #expect(!notes.contains { $0.kind == .incomplete }, "\(notes)")
+  }
+
   @Test(
     "doubtful text is refused",
     arguments: [

@@ -211,7 +211,7 @@ struct ChoiceTranslator {
     guard loss == .incomplete else {
       return rule.note(.needless, "This rule is not needed, because the backend has only one server.")
     }
-    guard Sample(rule[2]).name.isOne(of: "dst dst_port int str be_id be_name always_true") else {
+    guard Sample(rule[2]).name.isOne(of: SingleWriter.samples) else {
       return rule.note(
         .incomplete,
         "Afloat cannot stick on this value, so sessions are no longer sticky. "

@@ -46,6 +46,26 @@ struct FailureTranslator {
     return pool
   }
 
+  /// `balance: one` resets a former writer's connections, and retries until the queue's time is over.
+  func keysOfOneWriter() -> Mapping {
+    for server in servers {
+      _ = server.options.has("on-marked-down")
+      for name in ["slowstart", "observe", "on-marked-up", "maxqueue"] {
+        server.options.all(name).last?.line.note(.changed, "\(name): this option is ignored with `balance: one`.")
+      }
+    }
+    for line in [
+      backend.lines.take("retries"), backend.lines.take("option", "redispatch"),
+      backend.lines.take("option", "allbackups"),
+    ] {
+      line?.note(.needless, "With `balance: one`, clients wait for the writer until `queue.timeout`.")
+    }
+    return Mapping([
+      "timeouts": .of(["connect": backend.timeout("connect")]),
+      "queue": .of(["timeout": backend.timeout("queue", hours: 1)]),
+    ])
+  }
+
   /// HAProxy ignores `on-marked-up` on a backup.
   private func onFailback() -> YAML? {
     let asking: [Server] = servers.filter { $0.options.has("on-marked-up") }

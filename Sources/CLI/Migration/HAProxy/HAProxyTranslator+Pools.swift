@@ -19,7 +19,8 @@ extension HAProxyTranslator {
     guard !servers.isEmpty else { return nil }
     defer { for server in servers { server.options.noteTheRest() } }
     let name = draft.pools.add(backend.name, "")
-    let ranks = ranks(of: servers, backend)
+    let writer: SingleWriter? = SingleWriter(backend, servers)
+    let ranks = writer == nil ? ranks(of: servers, backend) : [servers]
     var fallback: YAML?
     for rank in ranks.dropFirst().reversed() {
       let pool = pool(of: rank, backend, fallback: fallback)
@@ -35,7 +36,7 @@ extension HAProxyTranslator {
       }
     }
     nameServers.add(ranks[0], of: name)
-    draft.pools[name] = pool(of: ranks[0], backend, fallback: fallback)
+    draft.pools[name] = pool(of: ranks[0], backend, fallback: fallback, writer: writer)
     noteNames(of: name, ranks[0], backend)
     return name
   }
@@ -77,7 +78,7 @@ extension HAProxyTranslator {
     }
   }
 
-  private func pool(of servers: [Server], _ backend: Section, fallback: YAML?) -> YAML {
+  private func pool(of servers: [Server], _ backend: Section, fallback: YAML?, writer: SingleWriter? = nil) -> YAML {
     let first = servers[0]
     var pool = Mapping(["servers": "", "port": first.portRule.map(YAML.word)], comment: backend.head.origin)
     if servers.count == 1, first.line[0] == "server-template", IPAddress(first.host) == nil {
@@ -94,7 +95,7 @@ extension HAProxyTranslator {
     pool["check"] = CheckTranslator(backend: backend, servers: servers, global: global, draft: draft).check()
     pool["expect_up"] = pool["check"]?.mapping.flatMap { RoleCheck($0)?.expectedCount(of: servers.count) }.map(
       YAML.number)
-    pool.merge(ChoiceTranslator(backend: backend, servers: servers, sections: sections).keys())
+    pool.merge(writer?.keys ?? ChoiceTranslator(backend: backend, servers: servers, sections: sections).keys())
     if pool["expect_up"] != nil {
       backend.head.note(
         .changed,
@@ -105,7 +106,8 @@ extension HAProxyTranslator {
     if pool["affinity"]?.mapping?["cookie"] != nil, RuntimeSockets(global: global).hasAdmin {
       pool["sticky_grace"] = "24h"
     }
-    pool.merge(FailureTranslator(backend: backend, servers: servers).keys())
+    let failures: FailureTranslator = FailureTranslator(backend: backend, servers: servers)
+    pool.merge(writer == nil ? failures.keys() : failures.keysOfOneWriter())
     if backend.isHTTP { pool.merge(connections(backend, servers)) }
     pool["when_all_down"] = fallback
     return .map(pool)
