@@ -1,0 +1,1 @@
+"""Galera and Redis behind pools with `balance: one`."""
