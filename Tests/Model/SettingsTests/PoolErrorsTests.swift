@@ -45,15 +45,15 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: hash",
-        "pools.app.balance cannot be \"hash\" (did you mean {hash: source}? choose from round_robin, least_connections, random_two, first, {hash: source | header NAME | cookie NAME | uri})"
+        "pools.app.balance cannot be \"hash\" (did you mean {hash: source}? choose from round_robin, least_connections, random_two, first, one, {hash: source | header NAME | cookie NAME | uri})"
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: leastconn",
-        "pools.app.balance cannot be \"leastconn\" (did you mean least_connections? choose from round_robin, least_connections, random_two, first, {hash: source | header NAME | cookie NAME | uri})"
+        "pools.app.balance cannot be \"leastconn\" (did you mean least_connections? choose from round_robin, least_connections, random_two, first, one, {hash: source | header NAME | cookie NAME | uri})"
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: fastest",
-        "pools.app.balance cannot be \"fastest\" (choose from round_robin, least_connections, random_two, first, {hash: source | header NAME | cookie NAME | uri})"
+        "pools.app.balance cannot be \"fastest\" (choose from round_robin, least_connections, random_two, first, one, {hash: source | header NAME | cookie NAME | uri})"
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: {hash: address}",
