@@ -14,7 +14,7 @@ import Testing
     }
     #expect(totals.acknowledged > 200 && totals.promotions > 16 && totals.rebuilds > 8 && totals.crashes > 40)
     #expect(totals.removals > 0 && totals.questions > 0 && totals.startsByHand > 0)
-    #expect(totals.resumes > 0 && totals.keptPauses > 0)
+    #expect(totals.resumes > 0 && totals.keptPauses > 0 && totals.recoveries > 0)
   }
 
   @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598, 2927, 3500, 4552])
@@ -32,6 +32,7 @@ import Testing
     ("relaxes-early", 407), ("counts-unfinished-copies", 52), ("forgets-promises", 5447),
     ("keeps-removed-records", 1), ("overwrites-own-writes", 6), ("reconnects-uncompared", 13), ("ends-pause-early", 3),
     ("ignores-paused-voters", 7), ("outlives-lease", 15), ("ends-alone", 41), ("ends-deposed", 49),
+    ("trusts-rebooted-leader", 163), ("trusts-recovered-record", 4), ("continues-alone", 3),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {
