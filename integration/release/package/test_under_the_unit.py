@@ -32,7 +32,7 @@ pools:
 alerts: [{run: /usr/local/bin/alarm, on: [certificate]}]
 """
 HOOKS = {
-    "mounts": "exec mount -t tmpfs none /mnt",
+    "mounts": "test -e /run/allowed || exec mount -t tmpfs none /mnt",
     "writes": "test -e /run/allowed || touch /etc/probe",
     "alarm": "test -e /run/allowed || touch /usr/probe",
     "job": 'test "$1" != promote || test -e /run/allowed || touch /etc/probe',
@@ -123,6 +123,8 @@ def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(machines):
     assert any("hook_failed  web" in line and "sandbox" in line for line in events.splitlines())
     for machine in everyone:
         machine.run("touch", "/run/allowed")
+        # A failed hook degrades the status until a reload.
+        machine.run("afloat", "reload")
     wait_until(lambda: own.run("afloat", "status", check=False).returncode == 0, 60, "status OK", every=0.5)
     for command in COMMANDS:
         own.run("afloat", *command.split())
