@@ -40,7 +40,7 @@ struct LibraryLogin: Sendable {
     // The libraries' deadlines are rounded to milliseconds.
     if took >= timeout - .milliseconds(2) { return .silence("no response within \(HealthProbe.words(timeout))") }
     // libpq adds lines with advice, and with its attempt without TLS.
-    return .failure(Excerpt.of(error.prefix { $0 != 10 }, hiding: [ArraySlice((login.password?.text ?? "").utf8)]))
+    return .failure(Excerpt.of(error.prefix { $0 != 10 }))
   }
 
   /// Returns the error.
