@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import signal
 import subprocess
 from pathlib import Path
 
@@ -69,7 +68,9 @@ def test_writes_survive_a_restart_and_a_drain_ends_watches() -> None:
             return are(*states)
 
         wait_until(lambda: are("up", "up"), 180, "two ready servers", every=0.5)
-        first.send_signal(signal.SIGKILL)
+        # A dying process still accepts connections, and no balancer can repeat such a write.
+        first.kill()
+        first.wait(30)
         wait_until(lambda: write_and_see("down", "up"), 60, "the failure", every=0.1)
         start_api(site, 6443)
         wait_until(lambda: write_and_see("up", "up"), 180, "the return", every=0.1)
