@@ -53,7 +53,7 @@ private func bytes(_ text: String) -> ArraySlice<UInt8> { ArraySlice(text.utf8) 
   @Test(arguments: [
     ("yyy.", "success"), ("yy..", "nil"), ("yyn.", "nil"), ("yynn", "deposed"), ("ynn.", "deposed"),
     ("yyxx", "failure"),
-    ("yynx", "failure"), ("xnn.", "deposed"), ("xyyy", "failure"), (".yyy", "nil"), ("yyynn", "failure"),
+    ("yynx", "failure"), ("xnn.", "deposed"), ("xyyy", "silence"), (".yyy", "nil"), ("yyynn", "failure"),
   ])
   func `need a majority of the Sentinels`(_ replies: String, _ wanted: String) {
     let outcomes: [Character: CheckOutcome] = ["y": .success(""), "n": .deposed("b:1"), "x": .silence("no response")]
