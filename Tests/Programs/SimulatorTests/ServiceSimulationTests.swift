@@ -29,7 +29,7 @@ import Testing
     ("hears-too-few", 32), ("resumes-deposed", 76), ("forgets-records", 13), ("opens-early", 21),
     ("believes-replay", 325), ("overwrites-newer", 2), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
     ("skips-comparison", 686), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 393),
-    ("relaxes-early", 407), ("counts-unfinished-copies", 52), ("forgets-promises", 5447),
+    ("relaxes-early", 1379), ("counts-unfinished-copies", 52), ("forgets-promises", 5447),
     ("keeps-removed-records", 1), ("overwrites-own-writes", 6), ("reconnects-uncompared", 13), ("ends-pause-early", 3),
     ("ignores-paused-voters", 7), ("outlives-lease", 15), ("ends-alone", 41), ("ends-deposed", 49),
     ("trusts-rebooted-leader", 163), ("trusts-recovered-record", 4), ("continues-alone", 3),
