@@ -31,7 +31,7 @@ struct Removal: Sendable {
     // No leader is known, so nothing was started here.
     guard node.voter.record != nil, !node.faults.contains(.endsAlone) else { return true }
     let mayRun: Bool = node.setup.stopsWithLease ? node.hasDatabase && node.copy.mayRun : node.mayBePrimary
-    return hasMajority(at: node) && (!mayRun || node.overrides.knowsPause || isLastLeader(node))
+    return hasMajority(at: node) && (!mayRun || isLastLeader(node))
   }
 
   /// A former leader may not have heard of its successor yet. It has to be demoted before it ends.

@@ -25,14 +25,12 @@ enum LeaseGrace: Hashable, Sendable {
 
 extension ServiceNode {
   /// Before the first start a primary is the operator's own, and so is one with unrelated data.
-  var mayBePrimary: Bool {
+  /// Other members reach a possible primary only under its lease, even in a pause.
+  package var mayBePrimary: Bool {
     guard hasDatabase, let record: ServiceRecord = voter.record else { return false }
     let isUnrelated: Bool = copy.report?.history.map { $0.identity != record.history.identity } ?? false
     return !isUnrelated && copy.wasPrimary ?? (record.leader == me)
   }
-
-  /// Other members may reach the ports only under the lease. In a pause no successor can exist, and replicas must keep streaming.
-  package var fencesMembers: Bool { mayBePrimary && !overrides.knowsPause }
 
   var mustDemote: Bool { grace == .over && mayBePrimary && !setup.stopsWithLease }
 

@@ -188,7 +188,7 @@ final class ServiceLane: @unchecked Sendable {
     guard !isStopped else { return }
     let effects = node.handle(event, now: Clock.monotonic)
     // Before a promotion begins.
-    around.setPrimary(name, node.fencesMembers)
+    around.setPrimary(name, node.mayBePrimary)
     for effect in effects { carryOut(effect) }
     noteLeader()
     wakeLater()

@@ -59,14 +59,14 @@ extension Stage {
     var stage = leader()
     stage.tell(.leaseLost)
     stage.pass(seconds: 1.9)
-    #expect(stage.hook == nil && stage.node.fencesMembers)
+    #expect(stage.hook == nil && stage.node.mayBePrimary)
     stage.pass(seconds: 0.1)
     #expect(stage.hook == .demote && HookContext(of: stage.node).isFenced)
     stage.end(.retry)
     stage.pass(seconds: 0.1)
-    #expect(stage.hook == .demote && stage.node.fencesMembers)
+    #expect(stage.hook == .demote && stage.node.mayBePrimary)
     stage.end()
-    #expect(stage.hook == .check && !stage.node.fencesMembers)
+    #expect(stage.hook == .check && !stage.node.mayBePrimary)
   }
 
   @Test func `does not wait for a check that hangs`() {
@@ -111,12 +111,12 @@ extension Stage {
     #expect(stage.hook == .demote)
   }
 
-  @Test func `stays in a pause, and admits its replicas`() {
+  @Test func `stays in a pause, and stays fenced`() {
     var stage = leader()
     stage.tell(.paused(true))
     stage.tell(.leaseLost)
     stage.pass(seconds: 30)
-    #expect(stage.hook == nil && !stage.node.fencesMembers)
+    #expect(stage.hook == nil && stage.node.mayBePrimary)
     stage.tell(.paused(false))
     stage.pass(seconds: 10)
     #expect(stage.hook == .demote)
@@ -125,7 +125,7 @@ extension Stage {
   @Test(arguments: [RecordVoter(), voter]) func `stays if the service has never had its data`(voter: RecordVoter) {
     var stage = Stage("n2", setup, voter: voter)
     stage.pass(seconds: 30, CopyReport(role: .leader, history: history("-@0", end: 50, identity: "8")))
-    #expect(stage.hook == nil && !stage.node.fencesMembers)
+    #expect(stage.hook == nil && !stage.node.mayBePrimary)
   }
 }
 
@@ -183,6 +183,14 @@ extension Stage {
     #expect(stage.hook == .demote && !stage.node.hasEnded)
     stage.end()
     #expect(stage.node.hasEnded)
+  }
+
+  @Test func `keeps a former leader fenced during a pause`() {
+    var stage = restarted()
+    stage.tell(.paused(true))
+    stage.tell(.removing(true))
+    stage.tell(.message(.removed(Stamp(term("6.n2"))), from: node("n3")))
+    #expect(stage.node.mayBePrimary && !stage.node.hasEnded)
   }
 
   @Test func `gets no new leader with the vote of a node that has removed it`() {
