@@ -6,18 +6,21 @@ enum LeaseWish {
   /// Whether this node should have the lease, as far as it knows.
   static func stands(_ node: ServiceNode, _ now: Instant) -> Bool {
     if node.hasLease { return node.hasDatabase }
+    // Its last report is from before the rebuild, and no check can run until the end.
+    if case .rebuild = node.copy.running { return false }
     guard node.hasDatabase, now >= node.restsUntil, let report = node.copy.report else { return false }
     let isRegistered = node.voter.record?.leader == node.me
     guard Removal.mayLead(node, after: node.voter.record), node.unfencedLeader == nil else { return false }
     if node.isPaused { return isRegistered && report.role == .leader }
-    guard report.isFit, report.history != nil, node.mayLead || isRegistered else { return false }
+    // A primary may have no successor, even if it is unhealthy or drained. It would then be demoted after a short stall.
+    let isLastPrimary: Bool = isRegistered && node.mayBePrimary && !node.setup.stopsWithLease
+    guard report.isFit || isLastPrimary && report.role == .leader, report.history != nil, node.mayLead || isRegistered else { return false }
     // No other node stands during the pause, so none would invite a drained one.
     if node.overrides.isResuming { return !node.isStopping }
     // A service that ends with its agent must not start here again.
     if now < node.invitedUntil { return !(node.isStopping && node.setup.stopsWithLease) }
-    // A drained primary may have no successor, and would be demoted after a short stall.
     let isWilling: Bool =
-      !node.isDraining || isLastResort(node, now) || (isRegistered && node.mayBePrimary && !node.setup.stopsWithLease)
+      !node.isDraining || isLastResort(node, now) || isLastPrimary
     return isWilling && !node.isStopping && (now >= node.sites.yieldsUntil || node.overrides.namesThisNode)
       && mayFollow(node, node.voter.record)
   }

@@ -103,6 +103,20 @@ extension Stage {
     #expect(stage.node.copy.report?.isRolledBack == true)
   }
 
+  @Test func `asks for it again although it is unhealthy`() {
+    var stage = Stage("n1", setup, voter: voter)
+    stage.end(.retry, CopyReport(role: .leader, history: history(marks, end: 200), isFit: false))
+    #expect(stage.effects.contains(.standForLease(true)))
+  }
+
+  @Test func `has no rival in a replica that is being rebuilt`() {
+    var stage = replica()
+    stage.tell(.message(.chosen(old), from: node("n1")))
+    stage.look(follower(marks, end: 200))
+    stage.tell(.command(.reinit))
+    #expect(stage.hook == .rebuild(from: node("n1")) && stage.effects.contains(.standForLease(false)))
+  }
+
   @Test func `has longer after its agent's start`() {
     var stage = restarted()
     stage.pass(seconds: 9.9)
