@@ -52,7 +52,11 @@ extension ServiceCoordinator {
     let unreachable: [NodeName] = members.filter { !$0.alive }.map(\.name)
     var risks: [Risk] = [RenamedServices.risk(from: reload.before, to: reload.configuration, unreachable: unreachable)]
       .compactMap(\.self)
-    risks += RenamedServices.risks(from: roster.lists.all, to: reload.configuration.services)
+    // A member that was away has missed both steps of a rename. The new service waits here until the old one has ended.
+    let isCatchingUp: Bool = (controls.view.elector?.members ?? []).contains {
+      $0.name != plan.node && $0.state != .dead && $0.configurationDigest == reload.configuration.digest
+    }
+    if !isCatchingUp { risks += RenamedServices.risks(from: roster.lists.all, to: reload.configuration.services) }
     for old in reload.before.services where old.hasCopies {
       guard let vip: String = old.vip, reload.configuration.vips.contains(where: { $0.name == vip }),
         !reload.configuration.services.contains(where: { $0.vip == vip })
