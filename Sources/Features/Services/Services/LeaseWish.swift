@@ -14,7 +14,8 @@ enum LeaseWish {
     if node.isPaused { return isRegistered && report.role == .leader }
     // A primary may have no successor, even if it is unhealthy or drained. It would then be demoted after a short stall.
     let isLastPrimary: Bool = isRegistered && node.mayBePrimary && !node.setup.stopsWithLease
-    guard report.isFit || isLastPrimary && report.role == .leader, report.history != nil, node.mayLead || isRegistered else { return false }
+    guard report.isFit || isLastPrimary && report.role == .leader, report.history != nil, node.mayLead || isRegistered
+    else { return false }
     // No other node stands during the pause, so none would invite a drained one.
     if node.overrides.isResuming { return !node.isStopping }
     // A service that ends with its agent must not start here again.

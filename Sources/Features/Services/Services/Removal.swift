@@ -1,4 +1,4 @@
-// A service ends by majority. A node that has removed it votes in no election any more, but keeps its lease and its fence.
+// A service ends by majority. A node that has removed it votes for no new leader, but keeps its lease and its fence.
 // Once a majority has done so, no new leader can be registered, and the last one may go on running without a fence.
 
 internal import Primitives
@@ -29,8 +29,9 @@ struct Removal: Sendable {
 
   func isComplete(at node: ServiceNode) -> Bool {
     // No leader is known, so nothing was started here.
-    guard node.voter.record != nil, !node.faults.contains(.endsAlone) else { return true }
-    let mayRun: Bool = node.setup.stopsWithLease ? node.hasDatabase && node.copy.mayRun : node.mayBePrimary
+    guard node.managedRecord != nil, !node.faults.contains(.endsAlone) else { return true }
+    // A standby does not wait for its first `demote`, because the program may be gone.
+    let mayRun: Bool = node.mayBePrimary && (!node.setup.stopsWithLease || node.copy.mayRun)
     return hasMajority(at: node) && (!mayRun || isLastLeader(node))
   }
 
@@ -48,6 +49,15 @@ struct Removal: Sendable {
       agreeing.formUnion(node.membersWithout.subtracting(votes.keys))
     }
     return node.setup.voters.isQuorum(agreeing)
+  }
+
+  /// A node that has removed the service still helps its present leader to go on, as after a stall.
+  /// - Parameter record: the proposed one, or nil for a seal.
+  static func mayVote(_ node: ServiceNode, for leader: NodeName, record: ServiceRecord? = nil) -> Bool {
+    guard node.unfencedLeader == nil else { return false }
+    guard node.isRemoving, !node.faults.contains(.votesAfterRemoval) else { return true }
+    guard let present: ServiceRecord = node.voter.record, present.leader == leader else { return false }
+    return record.map { $0.term == present.term } ?? true
   }
 
   /// A node's vote against new leaders includes itself. Once a majority votes no more, a lease would only put off its demotion.

@@ -40,7 +40,7 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   case restarted(Term)
   /// The sender has removed the service, and asks whether the receiver has too. With `isNew` it has only just done so.
   case removing(isNew: Bool)
-  /// The response of a node that has. It accepts no record after this one.
+  /// The response of a node that has. It accepts no record of a new leader after this one.
   case removed(Stamp?)
 }
 

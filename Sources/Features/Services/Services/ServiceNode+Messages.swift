@@ -51,7 +51,8 @@ extension ServiceNode {
       guard term.node == node else { return }
       membersWithout.remove(node)
       sealed(term, now)
-    case .write(let record): if votesForOthers { wrote(record, from: node, now) }
+    case .write(let record):
+      if Removal.mayVote(self, for: node, record: record.record) { wrote(record, from: node, now) }
     case .removing(let isNew): answerRemoval(of: node, isNew: isNew, now)
     case .removed(let stamp): removal?.votes[node] = .some(stamp)
     case .chosen(let record, let running): learned(record, running: running, now)
@@ -108,6 +109,7 @@ extension ServiceNode {
 
   private mutating func retire(upTo stamp: Stamp) {
     let before = voter
+    if voter.accepted.map({ $0.stamp <= stamp }) ?? false { copy.hasOutlivedRemoval = false }
     voter.retire(upTo: stamp)
     guard voter != before else { return }
     chosen = nil
@@ -126,7 +128,7 @@ extension ServiceNode {
     let vote = ServiceMessage.sealed(
       term, record: voter.accepted, watermark: watermark, removedAfter: voter.removedAfter,
       isPaused: overrides.knowsPause ? true : nil)
-    if votesForOthers { effects.append(.send(vote, to: term.node)) }
+    if Removal.mayVote(self, for: term.node) { effects.append(.send(vote, to: term.node)) }
     guard hasDatabase, isNew || copy.owed == nil else { return }
     if copy.source != term.node { copy.divergedFrom = nil }
     // A candidate does not wait until a failure of earlier is over.

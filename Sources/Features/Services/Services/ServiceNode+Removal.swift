@@ -16,8 +16,8 @@ extension ServiceNode {
     return leader
   }
 
-  /// Whether this node votes for the terms and the records of another node.
-  var votesForOthers: Bool { (!isRemoving || faults.contains(.votesAfterRemoval)) && unfencedLeader == nil }
+  /// The record also counts after a removal that was taken back, because the service has never left this node.
+  var managedRecord: ServiceRecord? { copy.hasOutlivedRemoval ? voter.accepted?.record : voter.record }
 
   mutating func setRemoving(_ isRemoving: Bool, _ now: Instant) {
     guard isRemoving != self.isRemoving else { return }
@@ -25,6 +25,7 @@ extension ServiceNode {
     if isRemoving { return }
     // The leader may have ended on the strength of this node's vote. Its next message shows that it has not.
     if hasLease, case .leading(let leadership) = phase, leadership.isChosen { return }
+    copy.hasOutlivedRemoval = managedRecord != nil
     voter.noteRemoval()
     effects.append(.persist(voter))
   }

@@ -96,11 +96,14 @@ package final class ServicesKeeper: Sendable {
   package func start(returning: [String] = []) {
     state.withLock { state in
       state.isRunning = true
-      let kept: [String] = state.settings.services.map(\.name).filter { !returning.contains($0) }
-      for error in ServiceStore.noteRemovals(in: directory, keeping: kept) {
+      for error in ServiceStore.noteRemovals(in: directory, keeping: state.settings.services.map(\.name)) {
         around.record("warning", state.settings.node.text, "cannot retire the record of a removed service: \(error)")
       }
       settle(&state)
+      for lane in returning.compactMap({ state.lanes[$0] }) {
+        lane.post(.removing(true))
+        lane.post(.removing(false))
+      }
     }
   }
 

@@ -217,6 +217,38 @@ extension Stage {
     #expect(!stage.votes && stage.node.voter.accepted == old)
   }
 
+  @Test func `still lets its present leader go on after a stall`() {
+    var stage = replica()
+    stage.tell(.removing(true))
+    stage.tell(.message(.seal(term("6.n1")), from: node("n1")))
+    #expect(stage.votes)
+    var promoted = record
+    promoted.term = term("6.n1")
+    stage.tell(.message(.write(StampedRecord(Stamp(term("6.n1")), promoted)), from: node("n1")))
+    #expect(!stage.votes)
+    stage.tell(.message(.write(StampedRecord(Stamp(term("6.n1")), record)), from: node("n1")))
+    #expect(stage.votes)
+  }
+
+  @Test func `ends on a standby whose program is gone`() {
+    var withoutData = setup
+    withoutData.stopsWithLease = true
+    var stage = Stage("n2", withoutData, voter: voter)
+    stage.end(.retry)
+    stage.tell(.removing(true))
+    stage.tell(.message(.removed(old.stamp), from: node("n3")))
+    #expect(stage.node.hasEnded)
+  }
+
+  @Test func `keeps its primary under the lease if the removal is taken back`() {
+    var stage = restarted()
+    for isRemoving in [true, false, true] { stage.tell(.removing(isRemoving)) }
+    #expect(!stage.node.hasEnded)
+    stage.tell(.removing(false))
+    stage.pass(seconds: 10)
+    #expect(stage.hook == .demote)
+  }
+
   @Test func `is remembered as removed by a replica that adds it again`() {
     var stage = replica()
     stage.tell(.removing(true))
