@@ -121,9 +121,17 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     assert leader is n1 and system.clients() == ["app"] and "pg_hba" not in system.status(n1)
     assert " exists" in system.shell(n1, f"afloat init --postgresql --vip {VIP}")
 
-    # `init` has copied the operator's rule, so deleting the original revokes nothing.
+    # Afloat's own TLS wakes no `trust` rule, and the doctor still names that rule.
     rules = n1.path(f"{ETC}/pg_hba.conf")
     original = rules.read_text()
+    rules.write_text(f"{original}hostssl all other all trust\n")
+    system.wait(lambda: "hostssl all other all reject" in rules.read_text(), "the rule against it")
+    with invariant():
+        assert not system.admits(system.lan.client, "other", "wrong")
+    assert "hostssl" in n1.run("afloat", "doctor", check=False).stdout
+    rules.write_text(original)
+
+    # `init` has copied the operator's rule, so deleting the original revokes nothing.
     rules.write_text(original.replace(f"host all app {NETWORK} md5\n", ""))
     system.wait_for_status(n1, "removed from pg_hba.conf.*hba_last")
     rules.write_text(original)

@@ -18,7 +18,7 @@ enum PostgreSQLLook {
         Finding(
           .configuration, .warning,
           "PostgreSQL has ssl = off, and Afloat turns TLS on, which changes the clients that a `\($0.type)` rule matches",
-          "review the hostssl and hostnossl rules of pg_hba.conf")
+          "review the hostssl and hostnossl rules of pg_hba.conf, and then remove them or set ssl = on yourself")
       }
   }
 }

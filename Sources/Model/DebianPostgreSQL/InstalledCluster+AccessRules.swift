@@ -11,7 +11,7 @@ extension InstalledCluster {
   package var dormantTrustError: String? {
     let trusting: [AccessRule] = accessRules.filter { $0.isRemote && $0.authentication.first == "trust" }
     guard !trusting.isEmpty, let addresses: String = setting("listen_addresses") else { return nil }
-    let hasTLS: Bool = setting("ssl") == "on"
+    let hasTLS: Bool = !lacksOwnTLS
     return trusting.first { Self.isDormant($0, listeningOn: addresses, hasTLS: hasTLS) }.map {
       "the rule '\($0.text)' in pg_hba.conf would admit remote clients without a password once Afloat opens the port "
         + "(remove it, or change trust to scram-sha-256; to keep it, first set listen_addresses = '*' and ssl = on yourself)"
@@ -20,8 +20,14 @@ extension InstalledCluster {
 
   /// The first rule whose clients change when Afloat turns TLS on.
   package var ruleChangedByTLS: AccessRule? {
-    accessRules.first { ["hostssl", "hostnossl"].contains($0.type) }.flatMap { setting("ssl") == "off" ? $0 : nil }
+    accessRules.first { ["hostssl", "hostnossl"].contains($0.type) }.flatMap { lacksOwnTLS ? $0 : nil }
   }
+
+  /// The end of the path of the key that Afloat makes for a server with `ssl = off`.
+  package static let keyName: String = "/afloat.pem"
+
+  /// Also true after Afloat has turned TLS on.
+  private var lacksOwnTLS: Bool { setting("ssl") == "off" || setting("ssl_key_file")?.hasSuffix(Self.keyName) == true }
 
   /// A rule for one network is in effect already if the server listens in that network.
   package static func isDormant(_ rule: AccessRule, listeningOn value: String, hasTLS: Bool) -> Bool {
@@ -33,27 +39,32 @@ extension InstalledCluster {
     }
   }
 
-  /// The rules of pg_hba.conf and of the files that it includes, in no particular order.
   private var accessRules: [AccessRule] {
-    var (paths, rules): ([String], [AccessRule]) = ([setting("hba_file") ?? "\(configuration)/pg_hba.conf"], [])
-    for _ in 0..<Self.maximumFileCount {
-      guard let path: String = paths.popLast() else { break }
-      let lines: [String] = (Self.asPostgres("/bin/cat", path) ?? "").utf8.split(separator: 10).map {
-        String(decoding: $0, as: UTF8.self)
+    Self.operatorsRules(
+      in: setting("hba_file") ?? "\(configuration)/pg_hba.conf", read: { Array((Self.asPostgres("/bin/cat", $0) ?? "").utf8) },
+      list: { (Self.asPostgres("/bin/ls", $0) ?? "").split(separator: "\n").map(String.init) })
+  }
+
+  /// The rules of a pg_hba.conf outside Afloat's blocks, and then those of the files that it includes.
+  package static func operatorsRules(in file: String, read: (String) -> [UInt8], list: (String) -> [String]) -> [AccessRule] {
+    var (paths, rules): ([String], [AccessRule]) = ([file], [])
+    for _ in 0..<maximumFileCount {
+      guard !paths.isEmpty else { break }
+      let path: String = paths.removeFirst()
+      var isAfloats: Bool = false
+      let lines: [String] = read(path).split(separator: 10).map { String(decoding: $0, as: UTF8.self) }.filter { line in
+        if line.hasPrefix("# Afloat: ") { isAfloats = !line.hasPrefix("# Afloat: end") }
+        return !isAfloats
       }
       let found: [AccessRule] = AccessRule.all(in: lines)
       rules += found
-      paths += found.filter { $0.isInclude && $0.words.count > 1 }.flatMap { Self.files(of: $0, in: path) }
+      for include in found where include.isInclude && include.words.count > 1 {
+        let name: String = include.words[1].filter { $0 != "\"" }
+        let place: String = name.hasPrefix("/") ? name : "\(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])/\(name)"
+        paths +=
+          include.type == "include_dir" ? list(place).filter { $0.hasSuffix(".conf") }.sorted().map { "\(place)/\($0)" } : [place]
+      }
     }
     return rules
-  }
-
-  private static func files(of include: AccessRule, in path: String) -> [String] {
-    let name: String = include.words[1].filter { $0 != "\"" }
-    let place: String = name.hasPrefix("/") ? name : "\(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])/\(name)"
-    guard include.type == "include_dir" else { return [place] }
-    return (asPostgres("/bin/ls", place) ?? "").split(separator: "\n").filter { $0.hasSuffix(".conf") }.map {
-      "\(place)/\($0)"
-    }
   }
 }

@@ -16,6 +16,16 @@ import Testing
     #expect(InstalledCluster.isDormant(rule, listeningOn: addresses, hasTLS: false) == isDormant)
   }
 
+  @Test func `is found in included files, and not in Afloat's blocks`() {
+    let files = [
+      "/etc/pg_hba.conf": "# Afloat: a\nhost a a all trust\n# Afloat: end\ninclude_dir more\ninclude pg_hba.conf",
+      "/etc/more/b.conf": "host b b all trust", "/etc/more/c.old": "host c c all trust",
+    ]
+    let rules = InstalledCluster.operatorsRules(
+      in: "/etc/pg_hba.conf", read: { Array((files[$0] ?? "").utf8) }, list: { _ in ["b.conf", "c.old"] })
+    #expect(Set(rules.filter(\.isRemote).map(\.text)) == ["host b b all trust"])
+  }
+
   @Test(arguments: [true, false]) func `for TLS is dormant without TLS`(hasTLS: Bool) throws {
     let rule = try #require(AccessRule("hostssl all all all trust"))
     #expect(InstalledCluster.isDormant(rule, listeningOn: "*", hasTLS: hasTLS) != hasTLS)

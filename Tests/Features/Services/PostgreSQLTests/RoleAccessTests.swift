@@ -1,5 +1,6 @@
 // The rules that keep the role to the members, and the operator's rules in effect.
 
+import Control
 import Primitives
 import Testing
 
@@ -52,6 +53,20 @@ private func rejects(_ text: String, _ host: Int) -> Bool {
     #expect(closed.isClosed && closed.block[..<3].allSatisfy { $0.hasSuffix("afloat all reject") })
     #expect(closed.configured == [broad] && closed.members == [IPAddress("192.0.2.11")])
     #expect(!AccessRules(closed.file(members: ["192.0.2.11"], configured: [])).isClosed)
+  }
+
+  @Test func `keep a trust rule for TLS dormant while the operator has TLS off`() {
+    let own = ["hostssl all all 0.0.0.0/0 trust", "hostssl @names bob 192.0.2.0 255.255.255.0 trust", "hostssl all all all md5"]
+    func rules(_ file: [UInt8], lacksTLS: Bool) -> [UInt8] {
+      AccessRules(file).file(members: ["192.0.2.11"], configured: [broad], withoutTLS: lacksTLS ? AccessRule.all(in: own) : [])
+    }
+    let once = rules(Array(own.joined(separator: "\n").utf8), lacksTLS: true)
+    #expect(
+      AccessRule.all(in: AccessRules(once).block).filter { $0.users != ["afloat"] && !$0.admits }.map(\.text) == [
+        "hostssl all all 0.0.0.0/0 reject", "hostssl replication,all bob 192.0.2.0 255.255.255.0 reject",
+      ])
+    #expect(AccessRules(once).configured == [broad] && rules(once, lacksTLS: true) == once)
+    #expect(!AccessRules(rules(once, lacksTLS: false)).block.contains { $0.contains("0.0.0.0/0") })
   }
 
   @Test func `reject the role from other machines before any broad rule`() {

@@ -31,6 +31,16 @@ import Testing
       as [(String, UInt64?)])
   func `has sizes with units`(value: String, bytes: UInt64?) { #expect(ServerSettings.bytes(value) == bytes) }
 
+  @Test(
+    arguments: [
+      ("ssl=off ssl=on ssl_ca_file= ssl_cert_file=/15/afloat.pem ssl_key_file=/15/afloat.pem work_mem=1", [1, 2, 3, 4]),
+      ("ssl=on ssl_ca_file= ssl_key_file=/own.key", []),
+    ] as [(String, Set<Int>)])
+  func `marks Afloat's lines for TLS by their values alone`(text: String, places: Set<Int>) {
+    let lines = text.utf8.split(separator: 32).map { ServerSettings.setting(in: Array($0)[...]) }
+    #expect(ServerTLS.repeatedLines(among: lines) == places)
+  }
+
   @Test func `follows includes in order, and survives a loop`() throws {
     let root = FileManager.default.temporaryDirectory.appendingPathComponent(UUID().uuidString).path
     try FileManager.default.createDirectory(atPath: root + "/conf.d", withIntermediateDirectories: true)

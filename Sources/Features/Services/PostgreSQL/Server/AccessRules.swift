@@ -35,6 +35,7 @@ struct AccessRules {
   var configured: [String] {
     block.filter {
       ![Self.memberRule, Self.strangerRule, Self.otherAddressRule].contains(where: $0.hasPrefix)
+        && !$0.hasSuffix(Self.dormantMark)
         && !(Self.plainTextRules + [Self.localRule, Self.socketRule, Self.closingRule]).contains($0)
     }
   }
@@ -74,14 +75,16 @@ struct AccessRules {
   private static let otherAddressRule: String = "hostssl replication,postgres \(DebianCluster.role) "
   private static let closingRule: String = "hostssl replication,all \(DebianCluster.role) all reject"
   private static let socketRule: String = "local replication,all \(DebianCluster.role) reject"
+  private static let dormantMark: String = " reject # a trust rule needs your own ssl = on"
   /// These come first, so no rule of the operator admits the role without TLS either.
   private static let plainTextRules = ["replication", "all"].map { "hostnossl \($0) \(DebianCluster.role) all reject" }
 
   /// The file with lines for the members' addresses and the configured lines.
   /// - Parameter remembered: the last `knownAddresses`, which a replaced file may lack, and those of the witnesses.
+  /// - Parameter withoutTLS: all rules of an operator who has `ssl = off`. Afloat's TLS must not wake a `trust` among them.
   func file(
     members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = [],
-    isClosed: Bool = false
+    isClosed: Bool = false, withoutTLS: [AccessRule] = []
   ) -> [UInt8] {
     var lines: [String] = Self.plainTextRules + (isClosed ? [Self.closingRule] : [])
     lines += members.map { "\(Self.memberRule)\($0)/\($0.contains(":") ? 128 : 32) scram-sha-256" }
@@ -92,6 +95,7 @@ struct AccessRules {
     // The block decides every login of the role, so no `trust` or `password` below applies to it.
     lines += Self.otherAddresses(in: AccessRule.all(in: configured + ownLines + last))
     lines += [Self.allStrangersRule, Self.socketRule]
+    lines += withoutTLS.filter { $0.type == "hostssl" && $0.authentication.first == "trust" }.map(Self.rejection)
     if !Self.admitsLocalSuperuser(configured + ownLines + last) { lines.append(Self.localRule) }
     var all = [Self.begin] + (lines + configured).map { Array($0.utf8) } + [Self.end] + others.map(Array.init)
     // A repeated rule has no effect, and would make this file differ from those of the other members.
@@ -114,6 +118,14 @@ struct AccessRules {
       let source: String = rule.words.dropFirst(3).dropLast(rule.authentication.count).joined(separator: " ")
       return "\(otherAddressRule)\(source) \(rule.admits ? "scram-sha-256" : "reject")"
     }
+  }
+
+  /// A list from a file stands for all names, because its path may be relative to an included file.
+  private static func rejection(of rule: AccessRule) -> String {
+    var words: [String] = Array(rule.words.dropLast(rule.authentication.count))
+    if words[1].contains("@") { words[1] = "replication,all" }
+    if words[2].contains("@") { words[2] = "all" }
+    return words.joined(separator: " ") + dormantMark
   }
 
   private static func rejectsRole(_ rule: AccessRule) -> Bool {

@@ -46,9 +46,10 @@ struct ServerSettings {
     return true
   }
 
-  func without(_ isLeftOut: (Entry) -> Bool) -> ServerSettings {
+  /// - Parameter places: indices of `entries`.
+  func without(_ places: Set<Int>) -> ServerSettings {
     var rest: ServerSettings = self
-    rest.entries.removeAll(where: isLeftOut)
+    rest.entries = entries.indices.filter { !places.contains($0) }.map { entries[$0] }
     return rest
   }
 

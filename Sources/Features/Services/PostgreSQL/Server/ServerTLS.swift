@@ -1,38 +1,47 @@
 // The members log in only over TLS. Where the operator has left TLS off, Afloat turns it on with a self-signed key of this node.
-// The settings have a file of their own, which release 0.3.0 keeps, so a downgraded server still admits the other members.
+// The settings are in afloat.conf, so a downgrade removes them together with the rules that keep `hostssl … trust` dormant.
 
+internal import DebianPostgreSQL
 internal import Glibc
 internal import Kernel
 internal import Primitives
 
 struct ServerTLS {
-  static let fileName: String = "afloat-tls.conf"
   /// PostgreSQL ignores these files while TLS is off, so they may be missing or broken.
   private static let optionalFiles: [String] = ["ssl_ca_file", "ssl_crl_file", "ssl_crl_dir", "ssl_dh_params_file"]
 
   let cluster: DebianCluster
 
-  private var settingsFile: String { "\(cluster.configuration)/conf.d/\(Self.fileName)" }
   /// It has the key and the certificate.
-  private var keyFile: String { "\(cluster.configuration)/afloat.pem" }
+  private var keyFile: String { cluster.configuration + InstalledCluster.keyName }
+
+  static func isOwn(_ entry: ServerSettings.Entry) -> Bool { entry.name.hasPrefix("ssl") && entry.file.hasSuffix("/afloat.conf") }
+
+  /// The places of Afloat's lines among those of postgresql.auto.conf. Their values tell, because copies and major upgrades carry
+  /// that file to servers with another state.
+  static func repeatedLines(among lines: [(name: String, value: String)?]) -> Set<Int> {
+    let keys: [Int] = lines.indices.filter { place in
+      lines[place].map { $0.name.hasPrefix("ssl_") && $0.value.hasSuffix(InstalledCluster.keyName) } ?? false
+    }
+    guard !keys.isEmpty else { return [] }
+    let others: [(String, String)] = [("ssl", "on")] + optionalFiles.map { ($0, "") }
+    return Set(keys + others.compactMap { other in lines.lastIndex { $0.map { $0 == other } ?? false } })
+  }
 
   /// The server's settings without those that this type has made.
   var operatorsSettings: ServerSettings {
-    let (own, automatic): (String, String) = (settingsFile, cluster.settingsFiles.automaticFile)
-    let repeated: [String: String] = cluster.state.temporarySettings
-    return cluster.settings.without { $0.file == own || $0.file == automatic && repeated[$0.name] == $0.value }
+    let (entries, automatic): ([ServerSettings.Entry], String) = (cluster.settings.entries, cluster.settingsFiles.automaticFile)
+    let repeated: Set<Int> = Self.repeatedLines(among: entries.map { $0.file == automatic ? ($0.name, $0.value) : nil })
+    return cluster.settings.without(repeated.union(entries.indices.filter { Self.isOwn(entries[$0]) }))
   }
 
-  /// True if the settings have changed.
-  func prepare() throws(HookEnd) -> Bool {
+  /// Makes the key if the server needs it, and returns the settings for afloat.conf.
+  func prepare() throws(HookEnd) -> [(String, String)] {
     let own: ServerSettings = operatorsSettings
-    // A copy may have brought the leader's postgresql.auto.conf, which names this file too.
-    if !own.isOn("ssl") || own["ssl_key_file"] == keyFile { try makeKeyIfMissing() }
-    if own.isOn("ssl") { return Files.exists(settingsFile) ? try cluster.write(settingsFile, "", mode: 0o644) : false }
-    let settings: [(String, String)] =
-      [("ssl", "on"), ("ssl_cert_file", keyFile), ("ssl_key_file", keyFile)]
+    guard !own.isOn("ssl") else { return [] }
+    try makeKeyIfMissing()
+    return [("ssl", "on"), ("ssl_cert_file", keyFile), ("ssl_key_file", keyFile)]
       + Self.optionalFiles.filter { own[$0] ?? "" != "" }.map { ($0, "") }
-    return try cluster.write(settingsFile, settings.map(ServerSettings.line).joined(), mode: 0o644)
   }
 
   /// No member checks the certificate's name or dates, because channel binding proves the server.

@@ -61,7 +61,7 @@ extension SettingsFiles {
 
   private static func isBinding(_ entry: ServerSettings.Entry) -> Bool {
     guard entry.isAfloats, !entry.file.hasSuffix("-settings.conf") else { return false }
-    return isPermanent(entry.name) || entry.file.hasSuffix("-slots.conf") || entry.file.hasSuffix(ServerTLS.fileName)
+    return isPermanent(entry.name) || entry.file.hasSuffix("-slots.conf") || ServerTLS.isOwn(entry)
       || [WALArchive.keepAll, noRestore].contains(entry.value)
   }
 
@@ -91,8 +91,11 @@ extension SettingsFiles {
     let before: [ArraySlice<UInt8>] = try retriable { try Files.readIfThere(automaticFile) ?? [] }.split(separator: 10)
     var lines = before.map { (bytes: $0, setting: ServerSettings.setting(in: $0)) }
 
+    if only == nil {
+      for index in ServerTLS.repeatedLines(among: lines.map(\.setting)).sorted(by: >) { lines.remove(at: index) }
+    }
     let earlier: [String: String] = cluster.state.temporarySettings
-    for (name, value) in earlier where isMeant(name) {
+    for (name, value) in earlier where isMeant(name) && !name.hasPrefix("ssl") {
       guard let index = lines.lastIndex(where: { $0.setting.map { $0 == (name, value) } ?? false }) else { continue }
       lines.remove(at: index)
       if limits == nil, Self.limits.contains(where: { $0.name == name }) { wanted[name] = value }
@@ -111,8 +114,11 @@ extension SettingsFiles {
       if let least: Int = limits?[name], least > own { wanted[name] = "\(least)" }
     }
 
+    // The lines for TLS are repeated together, so that the key's path marks all of them.
+    let repeatsTLS: Bool = wanted.contains { $0.hasPrefix("ssl") && pinned($0) ?? files[$0] != $1 }
     let added: [(key: String, value: String)] = wanted.filter { name, value in
       guard isMeant(name) else { return false }
+      if name.hasPrefix("ssl") { return repeatsTLS }
       if name == RoleHooks.listName, !value.isEmpty { return pinned(name) == nil }
       guard let present: String = pinned(name) ?? files[name] else { return true }
       return !Self.satisfies(name, present, value)

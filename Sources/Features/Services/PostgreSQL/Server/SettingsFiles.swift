@@ -1,6 +1,8 @@
 // The settings that replication needs, in files of their own beside the operator's: `conf.d/afloat*.conf`, a block in pg_hba.conf,
 // and the password in a file that only PostgreSQL reads. The operator's settings win, except the required ones.
 
+internal import Control
+internal import DebianPostgreSQL
 internal import Glibc
 internal import Kernel
 internal import Primitives
@@ -45,8 +47,13 @@ struct SettingsFiles {
     cluster.roleAccess.noteHolders()
     var changes: [Bool] = try [includeDirectory(), cluster.starts.settleStandby(), writeConfiguredSettings()]
     // These changes may have turned TLS on or off.
-    let tls: ServerTLS = try (changes.contains(true) ? cluster.reread : cluster).tls
-    changes += try [writeOwnSettings(), tls.prepare(), cluster.roles.restoreAcknowledging(), enforce(), writeAccess()]
+    let fresh: DebianCluster = try changes.contains(true) ? cluster.reread : cluster
+    let tls: [(String, String)] = try fresh.tls.prepare()
+    // No reload may turn TLS on before the rules that keep `hostssl … trust` dormant are there.
+    if !tls.isEmpty { changes.append(try fresh.settingsFiles.writeAccess()) }
+    changes += try [
+      writeOwnSettings(tls: tls), cluster.roles.restoreAcknowledging(), enforce(), fresh.settingsFiles.writeAccess(),
+    ]
     guard changes.contains(true), cluster.postmaster != nil else { return }
     reload()
     // The sessions learn of it a moment later.
@@ -85,7 +92,7 @@ struct SettingsFiles {
     return value.split { $0 == "," || $0 == " " }.contains { !own.contains(String($0)) }
   }
 
-  private func writeOwnSettings() throws(HookEnd) -> Bool {
+  private func writeOwnSettings(tls: [(String, String)]) throws(HookEnd) -> Bool {
     var all = Self.required.map { name, value in
       let own = cluster.settings.operatorsEntry(name)?.value
       return (
@@ -113,7 +120,7 @@ struct SettingsFiles {
       "recovery_target_timeline": "latest", "recovery_target_action": "pause", "recovery_target_inclusive": "on",
     ]
     all += Set(targets.map(\.name)).sorted().map { ($0, usual[$0] ?? "") }
-    return try cluster.write("\(directory)/afloat.conf", Self.ownFile(with: all), mode: 0o644)
+    return try cluster.write("\(directory)/afloat.conf", Self.ownFile(with: all + tls), mode: 0o644)
   }
 
   /// The text of afloat.conf.
@@ -173,10 +180,17 @@ struct SettingsFiles {
     for _ in 0..<5 {
       guard let before = try? Files.read(path) else { throw .notHere("the user postgres cannot read \(path)") }
       let rules = AccessRules(before)
+      let (configured, last): ([String], [String]) = (
+        cluster.terms.accessRules ?? rules.configured, cluster.terms.lastAccessRules ?? rules.lastBlock
+      )
+      let withoutTLS: [AccessRule] =
+        cluster.tls.operatorsSettings.isOn("ssl")
+        ? []
+        : AccessRule.all(in: configured + last)
+          + InstalledCluster.operatorsRules(in: path, read: { (try? Files.read($0)) ?? [] }, list: Files.entries)
       let wanted = rules.file(
         members: members, remembered: remembered + cluster.terms.witnesses.filter { !remembered.contains($0) },
-        configured: cluster.terms.accessRules ?? rules.configured,
-        last: cluster.terms.lastAccessRules ?? rules.lastBlock, isClosed: cluster.roleAccess.mustRejectRole)
+        configured: configured, last: last, isClosed: cluster.roleAccess.mustRejectRole, withoutTLS: withoutTLS)
       try? cluster.stateFile.update { $0.knownAddresses = AccessRules(wanted).knownAddresses.map { "\($0)" } }
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
