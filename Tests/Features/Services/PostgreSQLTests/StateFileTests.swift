@@ -8,6 +8,14 @@ import Testing
   /// Its directory `etc` stands for PostgreSQL's configuration, and `store` for Afloat's directory beside the data.
   private let root = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
 
+  @Test func `counts the former members of the previous release among the holders of its password`() {
+    var state = StoredState()
+    state.knownAddresses = ["192.0.2.14", "192.0.2.11"]
+    #expect(state.holders(ofPassword: "7.0") == state.knownAddresses)
+    (state.holdersPassword, state.passwordHolders) = ("7.1", ["192.0.2.11"])
+    #expect(state.holders(ofPassword: "7.1") == ["192.0.2.11"] && state.holders(ofPassword: "7.2").isEmpty)
+  }
+
   init() throws {
     for name in ["etc", "store"] {
       try FileManager.default.createDirectory(atPath: "\(root)/\(name)", withIntermediateDirectories: true)

@@ -49,9 +49,7 @@ struct RoleAccess {
 
   private var presentHolders: Set<String> { Set((Array(members) + cluster.terms.witnesses).map { "\($0)" }) }
   private var passwordName: String { "\(passwordKey).\(passwordSerial)" }
-  private var holders: Set<String> {
-    presentHolders.union(cluster.state.holdersPassword == passwordName ? cluster.state.passwordHolders ?? [] : [])
-  }
+  private var holders: Set<String> { presentHolders.union(cluster.state.holders(ofPassword: passwordName)) }
 
   /// Every member remembers them, so the next leader finishes a removal after a failover.
   func noteHolders() {

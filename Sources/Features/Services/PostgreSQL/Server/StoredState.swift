@@ -55,6 +55,12 @@ package struct StoredState: Codable, Equatable {
   package var unarchivedSegment: String?
 
   package init() {}
+
+  /// The machines that are known to have had this password. Release 0.3.0 kept no such list, and replaced no password at a removal.
+  package func holders(ofPassword name: String) -> [String] {
+    guard let holdersPassword else { return knownAddresses }
+    return holdersPassword == name ? passwordHolders ?? [] : []
+  }
 }
 
 package final class StateFile {
