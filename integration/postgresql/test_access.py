@@ -35,6 +35,7 @@ class Joined(Operated):
                           "afloat apply --watch 0; systemctl restart afloat")
         self.refuses_minimal_wal(self.machines[1], self.shell(first, "afloat invite --member"))
         self.refuses_dormant_trust(self.machines[1], self.shell(first, "afloat invite --member"))
+        self.refuses_foreign_trust(self.machines[1], self.shell(first, "afloat invite --member"))
         for other in self.others(first):
             rules = other.path(f"{ETC}/pg_hba.conf")
             rules.write_text(rules.read_text().replace(f"{JUDGE_MAY_CONNECT}\n", ""))
@@ -54,6 +55,20 @@ class Joined(Operated):
         with invariant():
             assert done.returncode != 0 and not machine.path(FILE).exists()
         assert f"'{JUDGE_MAY_CONNECT}' in pg_hba.conf" in done.stderr
+
+    @staticmethod
+    def refuses_foreign_trust(machine, command):
+        """The rule is in effect already, but only for the machine's own data."""
+        rules, setting = machine.path(f"{ETC}/pg_hba.conf"), machine.path(f"{ETC}/conf.d/own.conf")
+        original = rules.read_text()
+        rules.write_text(f"{original}host all all all trust\n")
+        setting.write_text("listen_addresses = '*'\n")
+        done = machine.run("sh", "-c", command, check=False)
+        with invariant():
+            assert done.returncode != 0 and not machine.path(FILE).exists()
+        assert "'host all all all trust' in pg_hba.conf" in done.stderr
+        rules.write_text(original)
+        setting.unlink()
 
     def calm(self):
         holder = self.holder()

@@ -7,9 +7,11 @@ extension InstalledCluster {
   /// Further included files are not read.
   private static let maximumFileCount: Int = 64
 
+  package var remoteTrustRules: [AccessRule] { accessRules.filter { $0.isRemote && $0.authentication.first == "trust" } }
+
   /// The reason why Afloat must not open this server's port. Nil also if PostgreSQL does not tell.
   package var dormantTrustError: String? {
-    let trusting: [AccessRule] = accessRules.filter { $0.isRemote && $0.authentication.first == "trust" }
+    let trusting: [AccessRule] = remoteTrustRules
     guard !trusting.isEmpty, let addresses: String = setting("listen_addresses") else { return nil }
     let hasTLS: Bool = !lacksOwnTLS
     return trusting.first { Self.isDormant($0, listeningOn: addresses, hasTLS: hasTLS) }.map {

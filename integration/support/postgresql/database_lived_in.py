@@ -133,7 +133,8 @@ class LivedIn(Afloat):
         wait_until(lambda: self.sql(machine, "select pg_is_in_recovery()", check=False) == "f", 180, "the end of the restore", every=0.2)
 
     def _service(self) -> str:
-        options = {"cluster": f"{VERSION}/main", **({"settings": self.settings} if self.settings else {})}
+        options = {"cluster": f"{VERSION}/main", "hba_last": [JUDGE_MAY_CONNECT],
+                   **({"settings": self.settings} if self.settings else {})}
         service = {"kind": "postgresql", "vip": "db", "ports": [5432], "postgresql": options}
         return SERVICE.format(vip=VIP, service=json.dumps(service))
 
