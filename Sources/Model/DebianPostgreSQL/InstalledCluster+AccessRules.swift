@@ -7,7 +7,9 @@ extension InstalledCluster {
   /// Further included files are not read.
   private static let maximumFileCount: Int = 64
 
-  package var remoteTrustRules: [AccessRule] { accessRules.filter { $0.isRemote && $0.authentication.first == "trust" } }
+  package var remoteTrustRules: [AccessRule] {
+    accessRules.filter { $0.isRemote && $0.authentication.first == "trust" }
+  }
 
   /// The reason why Afloat must not open this server's port. Nil also if PostgreSQL does not tell.
   package var dormantTrustError: String? {
@@ -43,12 +45,15 @@ extension InstalledCluster {
 
   private var accessRules: [AccessRule] {
     Self.operatorsRules(
-      in: setting("hba_file") ?? "\(configuration)/pg_hba.conf", read: { Array((Self.asPostgres("/bin/cat", $0) ?? "").utf8) },
+      in: setting("hba_file") ?? "\(configuration)/pg_hba.conf",
+      read: { Array((Self.asPostgres("/bin/cat", $0) ?? "").utf8) },
       list: { (Self.asPostgres("/bin/ls", $0) ?? "").split(separator: "\n").map(String.init) })
   }
 
   /// The rules of a pg_hba.conf outside Afloat's blocks, and then those of the files that it includes.
-  package static func operatorsRules(in file: String, read: (String) -> [UInt8], list: (String) -> [String]) -> [AccessRule] {
+  package static func operatorsRules(in file: String, read: (String) -> [UInt8], list: (String) -> [String])
+    -> [AccessRule]
+  {
     var (paths, rules): ([String], [AccessRule]) = ([file], [])
     for _ in 0..<maximumFileCount {
       guard !paths.isEmpty else { break }
@@ -62,9 +67,11 @@ extension InstalledCluster {
       rules += found
       for include in found where include.isInclude && include.words.count > 1 {
         let name: String = include.words[1].filter { $0 != "\"" }
-        let place: String = name.hasPrefix("/") ? name : "\(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])/\(name)"
+        let place: String =
+          name.hasPrefix("/") ? name : "\(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])/\(name)"
         paths +=
-          include.type == "include_dir" ? list(place).filter { $0.hasSuffix(".conf") }.sorted().map { "\(place)/\($0)" } : [place]
+          include.type == "include_dir"
+          ? list(place).filter { $0.hasSuffix(".conf") }.sorted().map { "\(place)/\($0)" } : [place]
       }
     }
     return rules

@@ -56,9 +56,12 @@ private func rejects(_ text: String, _ host: Int) -> Bool {
   }
 
   @Test func `keep a trust rule for TLS dormant while the operator has TLS off`() {
-    let own = ["hostssl all all 0.0.0.0/0 trust", "hostssl @names bob 192.0.2.0 255.255.255.0 trust", "hostssl all all all md5"]
+    let own = [
+      "hostssl all all 0.0.0.0/0 trust", "hostssl @names bob 192.0.2.0 255.255.255.0 trust", "hostssl all all all md5",
+    ]
     func rules(_ file: [UInt8], lacksTLS: Bool) -> [UInt8] {
-      AccessRules(file).file(members: ["192.0.2.11"], configured: [broad], withoutTLS: lacksTLS ? AccessRule.all(in: own) : [])
+      AccessRules(file).file(
+        members: ["192.0.2.11"], configured: [broad], withoutTLS: lacksTLS ? AccessRule.all(in: own) : [])
     }
     let once = rules(Array(own.joined(separator: "\n").utf8), lacksTLS: true)
     #expect(

@@ -33,7 +33,9 @@ import Testing
 
   @Test(
     arguments: [
-      ("ssl=off ssl=on ssl_ca_file= ssl_cert_file=/15/afloat.pem ssl_key_file=/15/afloat.pem work_mem=1", [1, 2, 3, 4]),
+      (
+        "ssl=off ssl=on ssl_ca_file= ssl_cert_file=/15/afloat.pem ssl_key_file=/15/afloat.pem work_mem=1", [1, 2, 3, 4]
+      ),
       ("ssl=on ssl_ca_file= ssl_key_file=/own.key", []),
     ] as [(String, Set<Int>)])
   func `marks Afloat's lines for TLS by their values alone`(text: String, places: Set<Int>) {

@@ -30,7 +30,8 @@ struct NeededDatabase: Codable, Sendable {
     // `afloat init` writes each rule as an item in single quotes.
     let items: [String] = text.split(separator: 10).compactMap { line in
       let parts: [ArraySlice<UInt8>] = line.split(separator: UInt8(ascii: "'"), omittingEmptySubsequences: false)
-      return parts.count == 3 && parts[0].suffix(2).elementsEqual("- ".utf8) ? String(decoding: parts[1], as: UTF8.self) : nil
+      return parts.count == 3 && parts[0].suffix(2).elementsEqual("- ".utf8)
+        ? String(decoding: parts[1], as: UTF8.self) : nil
     }
     return [
       NeededDatabase(

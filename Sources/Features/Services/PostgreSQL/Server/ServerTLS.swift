@@ -15,7 +15,9 @@ struct ServerTLS {
   /// It has the key and the certificate.
   private var keyFile: String { cluster.configuration + InstalledCluster.keyName }
 
-  static func isOwn(_ entry: ServerSettings.Entry) -> Bool { entry.name.hasPrefix("ssl") && entry.file.hasSuffix("/afloat.conf") }
+  static func isOwn(_ entry: ServerSettings.Entry) -> Bool {
+    entry.name.hasPrefix("ssl") && entry.file.hasSuffix("/afloat.conf")
+  }
 
   /// The places of Afloat's lines among those of postgresql.auto.conf. Their values tell, because copies and major upgrades carry
   /// that file to servers with another state.
@@ -30,7 +32,9 @@ struct ServerTLS {
 
   /// The server's settings without those that this type has made.
   var operatorsSettings: ServerSettings {
-    let (entries, automatic): ([ServerSettings.Entry], String) = (cluster.settings.entries, cluster.settingsFiles.automaticFile)
+    let (entries, automatic): ([ServerSettings.Entry], String) = (
+      cluster.settings.entries, cluster.settingsFiles.automaticFile
+    )
     let repeated: Set<Int> = Self.repeatedLines(among: entries.map { $0.file == automatic ? ($0.name, $0.value) : nil })
     return cluster.settings.without(repeated.union(entries.indices.filter { Self.isOwn(entries[$0]) }))
   }
