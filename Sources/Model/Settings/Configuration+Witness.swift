@@ -16,9 +16,14 @@ extension Configuration {
     let keys = (cluster?.keyFiles ?? []) + (hasPools ? siteKeyFiles : [])
     var paths = Set(keys.map { LoadedConfiguration.resolve($0.path, besides: file) } + alerts.flatMap(\.files))
     let ofTLS = tlsPositions.filter { hasPools && $0.value.keys.contains { $0 != .listener } }
-    paths.formUnion(Array(ofTLS.keys) + checkScripts.map(\.path))
+    paths.formUnion(Array(ofTLS.keys) + checkScripts.map(\.path) + passwordsOfWitness)
     let certificates = Set(ofTLS.filter { $0.value[.serverCertificate] != nil }.keys)
     return NamedFiles(paths: paths, certificates: certificates, secrets: [], generated: [])
+  }
+
+  /// The password files of the pools' checks. A witness needs none for `requires`, since it holds no VIP.
+  private var passwordsOfWitness: [String] {
+    cluster?.spansSites == true ? [] : pools.flatMap { $0.check.login?.passwords ?? [] }.map(\.path)
   }
 
   /// On a witness, closes the ports of the API and of each listener whose secrets are absent. Other nodes stay as they are.
@@ -47,6 +52,8 @@ extension Configuration {
       (listeners[index].bind, listeners[index].proxySenders, listeners[index].tls) = ([], [], nil)
     }
     passwordPositions = passwordPositions.filter { isPresent($0.key) }
+    let needed: [String] = passwordsOfWitness
+    checkPasswordPositions = checkPasswordPositions.filter { needed.contains($0.key) || isPresent($0.key) }
   }
 }
 
