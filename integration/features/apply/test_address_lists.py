@@ -36,6 +36,10 @@ def test_a_client_at_the_end_of_a_long_list_is_refused(members):
     send(cluster, f"{ENTRIES}{cluster.lan.client.address}\n")
     with invariant():
         assert not is_served(cluster)
+    write(cluster, "")
+    done = cluster.apply(with_list(cluster).replace("  members:", "  forget_after: 1h\n  members:", 1), "--watch", "0")
+    with invariant():
+        assert "no entries left" in refused(done) and not is_served(cluster)
 
 
 @pytest.mark.slow

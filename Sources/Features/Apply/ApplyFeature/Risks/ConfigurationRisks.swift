@@ -37,8 +37,6 @@ struct ConfigurationRisks: AgentPart {
         one.listeners.flatMap(\.routes).compactMap(\.auth?.passwords).filter { $0.entries.isEmpty == areEmpty }.map(
           \.path))
     }
-    // Joins, removals and rotations have no `--force`.
-    guard reload.before.cluster == reload.configuration.cluster else { return [] }
     return paths(reload.before, areEmpty: false).intersection(paths(reload.configuration, areEmpty: true)).sorted().map
     {
       Risk(
@@ -49,7 +47,6 @@ struct ConfigurationRisks: AgentPart {
 
   /// A failed download often leaves an empty file, and a trial cannot see that blocked clients are admitted.
   private static func emptiedLists(_ reload: Reload) -> [Risk] {
-    guard reload.before.cluster == reload.configuration.cluster else { return [] }
     let filled = Set(reload.before.addressLists.filter { $0.count > 0 }.map(\.path))
     return reload.configuration.addressLists.filter { $0.count == 0 && filled.contains($0.path) }.map {
       Risk(.fileEmptied, "the address list \($0.path) has no entries left", remedy: "restore the file")
