@@ -129,6 +129,13 @@ def test_varnish_keeps_no_response_behind_an_allow_list(site, path):
         assert status in (302, 401, 403)
 
 
+@pytest.mark.parametrize("path, status", [("/portal/b", 302), ("/PORTAL/b", 400), ("/wiki/b", 302), ("/Wiki/b", 400), ("/OPEN/b", 200)])
+def test_a_redirect_of_strangers_holds_for_other_spellings(site, path, status):
+    head, _ = fetch(site.lan.nodes[0], site.backend.address, VARNISH, path)
+    with invariant():
+        assert head.status == status
+
+
 @pytest.mark.parametrize("path, fields", [("/open", ""), ("/listed/logo", "X-Reply: Cache-Control: max-age=60, Public\r\n")])
 def test_varnish_keeps_a_response_that_is_open_or_says_public(site, path, fields):
     before = len(site.app.heads)

@@ -53,11 +53,11 @@ struct RouteRecord {
   var match: RouteMatch
   /// Only exact paths match: with "/" at its end a path is another route's.
   var isExact: Bool
-  /// It has `auth`, or responds with 4xx.
+  /// It has `auth`, responds with 4xx, or diverts strangers.
   var protects = false
   /// It has `auth`, or responds with 401 or 403. A 404 may only hide one name of a public file.
   var restrictsAccess = false
-  /// It refuses certain paths with 4xx. A 410 only says that a page is gone.
+  /// It refuses certain paths with 4xx, or diverts strangers from them. A 410 only says that a page is gone.
   var deniesPaths: Bool = false
   var allowList: AllowList?
   /// It protects, and tests a header.
@@ -141,6 +141,7 @@ struct RouteBuilder {
       record.restrictsAccess = status == 401 || status == 403 || status == 503 && route.protects
     }
     record.protects = route.protects
+    if listener.divertsStrangers(route) { (record.protects, record.deniesPaths) = (true, true) }
     record.allowList = listener.allowList(of: route)
     if route.auth != nil { record.restrictsAccess = true }
     record.guardsByHeader = route.match.testsHeader && record.protects

@@ -25,7 +25,8 @@ extension RouteBuilder {
     let cache = listener.routes.first { $0.cache != nil }.flatMap { self.cache(of: $0, in: listener, requestLines: []) }
     // Where no route reads the path or the host, all spellings take the same route.
     let readsTarget: Bool = listener.routes.contains { $0.testsPath || !($0.match.hosts + $0.exception.hosts).isEmpty }
-    let protects: Bool = !auths.isEmpty || readsTarget && listener.routes.contains(where: \.protects)
+    let protects: Bool =
+      !auths.isEmpty || readsTarget && listener.routes.contains { $0.protects || listener.divertsStrangers($0) }
     let limits: Bool = readsTarget && listener.routes.contains { $0.rateLimit != nil }
     let hasAllowList: Bool = listener.routes.contains { listener.allowList(of: $0) != nil }
     guard
