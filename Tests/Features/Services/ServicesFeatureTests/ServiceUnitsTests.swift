@@ -14,16 +14,24 @@ private let term = Term("17.n2")!
   private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("afloat-\(UUID().uuidString)").path
 
   /// Units whose name begins with `deaf` end by SIGKILL only, `masked` ones are masked, `failing` ones fail.
+  /// The stop of an `early` one waits a minute for the agent's. Another stop runs during the first 12 listings of the jobs.
   private static let systemctl = """
     cd "${0%/*}"; command=$1; shift; unit=$1
     case $command in
       show) shift 2; for unit; do
           file=disabled; load=loaded; case $unit in masked*) load=masked;; enabled*) file=enabled;; esac
           [ -e $unit ] || echo inactive > $unit
+          find $unit.job -mmin -1 -printf 'Job=7\\n' 2> /dev/null
           printf 'Type=simple\\nLoadState=%s\\nActiveState=%s\\nUnitFileState=%s\\n\\n' $load $(cat $unit) $file; done;;
       start) echo "start $unit" >> log; case $unit in failing*) echo "Job for $unit failed." >&2; echo failed > $unit; exit 1;; esac
         echo active > $unit;;
-      stop) echo "stop $unit" >> log; case $unit in deaf*) exec sleep 600;; slow*) sleep 0.5;; esac; echo inactive > $unit;;
+      stop) echo "stop $unit" >> log
+        case $* in deaf*) exec sleep 600;; slow*) sleep 0.5;; *ignore-dependencies) ;; early*) exec touch $unit.job;; esac
+        echo inactive > $unit;;
+      list-jobs) echo >> listings; count=$(wc -l < listings)
+        printf '4 backup.service start running\\n5 afloat.service stop  running\\n7 early.mount    stop  waiting\\n'
+        if [ $count -le 12 ]; then echo '6 app.service    stop  running'; fi
+        if [ $count -eq 12 ]; then echo 'app.service has stopped' >> log; fi;;
       kill) echo "kill $2" >> log; echo failed > $2;;
     esac
     """
@@ -73,6 +81,16 @@ private let term = Term("17.n2")!
     context.isPatient = true
     let result = hooks.run(.demote, context)
     #expect(result.outcome == .done && result.killed.isEmpty && log().last == "stop slow.service")
+  }
+
+  @Test func `that systemd would stop after the agent are stopped when nothing else is left`() throws {
+    let hooks = try hooks("early.mount")
+    _ = hooks.run(.promote(term), HookContext())
+    var context = HookContext(isPlanned: true)
+    context.isPatient = true
+    let result = hooks.run(.demote, context)
+    #expect(result.outcome == .done && result.killed.isEmpty)
+    #expect(log() == ["start early.mount", "stop early.mount", "app.service has stopped", "stop early.mount"])
   }
 
   @Test func `that end by themselves, or run without being asked, are told`() throws {

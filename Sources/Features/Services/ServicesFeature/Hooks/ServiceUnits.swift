@@ -10,7 +10,9 @@ package final class UnitHooks: ServiceHooks {
   private let mark: ServiceMark
   private let systemd: Systemd
   private static let leastShare = TimeSpan.milliseconds(100)
-  private static let pollInterval = TimeSpan.milliseconds(100)
+  private static let polls: BackOff = BackOff(from: .milliseconds(10), to: .milliseconds(100))
+  /// Between two of its jobs, systemd runs none for a moment.
+  private static let deadlockTimeout: TimeSpan = .milliseconds(500)
   private static let patienceAfterKill = TimeSpan.seconds(2)
 
   /// - Parameter systemctl: another program in tests.
@@ -86,7 +88,7 @@ package final class UnitHooks: ServiceHooks {
       for (index, unit) in service.units.reversed().enumerated() {
         let now = Clock.monotonic
         let share = max(Self.leastShare, (deadline - now) / Int64(isPatient ? 1 : service.units.count - index))
-        let late: [String] = try stop(unit, until: now + share)
+        let late: [String] = try stop(unit, until: now + share, isPatient: isPatient)
         killed += late
         left += try kill(late)
       }
@@ -106,9 +108,11 @@ package final class UnitHooks: ServiceHooks {
   }
 
   /// Waits for the unit and for those that stop with it. Returns the ones that missed the deadline or their own timeout.
-  private func stop(_ unit: String, until deadline: Instant) throws(UnitFailure) -> [String] {
+  private func stop(_ unit: String, until deadline: Instant, isPatient: Bool) throws(UnitFailure) -> [String] {
     let before: [UnitState] = try systemd.stopGroup(of: unit, within: service.timeout).filter(\.isRunning)
-    try? systemd.run(["stop", unit], until: max(deadline, Clock.monotonic + Self.leastShare))
+    let options: [String] = isPatient ? ["--no-block"] : []
+    try? systemd.run(["stop", unit] + options, until: max(deadline, Clock.monotonic + Self.leastShare))
+    var (pollCount, progressAt): (Int, Instant) = (0, Clock.monotonic)
     while true {
       let states: [UnitState] = try systemd.look(at: Set(before.map(\.name) + [unit]).sorted(), within: service.timeout)
       let busy: [UnitState] = states.filter { $0.name == unit ? $0.isRunning : $0.isStopping }
@@ -118,7 +122,20 @@ package final class UnitHooks: ServiceHooks {
         }
         return (busy + timedOut).map(\.name)
       }
-      Threads.sleep(Self.pollInterval)
+      // At a shutdown, systemd stops file systems and sockets after the agent, so the two would wait for each other.
+      if !isPatient || busy.contains(where: { $0.activity == "deactivating" })
+        || !systemd.isStoppingOnlyAgent(within: service.timeout)
+      {
+        progressAt = Clock.monotonic
+      } else if Clock.monotonic >= progressAt + Self.deadlockTimeout {
+        let waiting: [String] = busy.filter(\.isStopping).map(\.name)
+        // A unit's dependents come after it in the group.
+        let next: String = before.map(\.name).last(where: waiting.contains) ?? unit
+        try? systemd.run(["stop", next, "--no-block", "--job-mode=ignore-dependencies"], until: deadline)
+        progressAt = Clock.monotonic
+      }
+      Threads.sleep(Self.polls.delay(afterFailures: pollCount))
+      pollCount += 1
     }
   }
 

@@ -134,6 +134,18 @@ struct Systemd: Sendable {
     return group
   }
 
+  /// Then every other stop in systemd's queue waits for the agent's end.
+  func isStoppingOnlyAgent(within limit: TimeSpan) -> Bool {
+    let words: [String] = ["list-jobs", "--no-legend", "--full"]
+    let text: String = (try? answer(words, until: Clock.monotonic + limit, keepsOutput: true)) ?? ""
+    // Each line has a job's number, unit, type and state.
+    let jobs: [[Substring]] = text.split(separator: "\n").map { $0.split(separator: " ") }
+    let stops: [[Substring]] = jobs.filter {
+      $0.count == 4 && $0[3] == "running" && ["stop", "restart"].contains($0[2])
+    }
+    return stops.count == 1 && stops[0][1] == "afloat.service"
+  }
+
   private func answer(_ words: [String], until deadline: Instant, keepsOutput: Bool) throws(UnitFailure) -> String {
     let limit = deadline - Clock.monotonic
     let command = "systemctl \(words.filter { !$0.hasPrefix("--") }.joined(separator: " "))"
