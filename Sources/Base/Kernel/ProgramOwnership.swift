@@ -24,7 +24,9 @@ package struct ProgramOwnership {
     var root = stat()
     trusted = [0, geteuid(), stat("/", &root) == 0 ? root.st_uid : 0]
     inspect(command[0], depth: 0)
-    for path in ScriptWords.programs(in: command).dropFirst() where Files.exists(path) { inspect(path, depth: 1) }
+    for path in ScriptWords.programs(ofCommand: command).dropFirst() where Files.exists(path) {
+      inspect(path, depth: 1)
+    }
   }
 
   /// Nil for a safe program, and for a missing one.
@@ -113,6 +115,9 @@ package struct ProgramRefusal: Error, CustomStringConvertible {
 }
 
 extension ProgramEnvironment {
+  /// The `PATH` of every program that the configuration names.
+  package static let searchPath: String = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
   /// Why root must not run this hook; nil if it may.
   package func refusal(ofHook path: String) -> String? {
     exempt.contains([path]) ? nil : ProgramOwnership.refusal(of: [path])

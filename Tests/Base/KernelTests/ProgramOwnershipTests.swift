@@ -36,6 +36,9 @@ struct ProgramOwnershipTests {
       ("chmod 777 sub/tool; imported \"exec $D/sub/tool one\"", "(chmod go-w D/sub/tool)"),
       ("chmod 777 sub/tool; imported \"    start '$D/sub/tool INSTANCE web'\"", "(chmod go-w D/sub/tool)"),
       ("chmod 666 sub/tool; imported \"exec sh -c 'true && python3.11 -u $D/sub/tool'\"", "(chmod go-w D/sub/tool)"),
+      ("chmod 777 sub/tool; echo \"#!/usr/bin/env -S PATH=$D:$D/sub tool\" > hook", "(chmod go-w D/sub/tool)"),
+      ("chmod 777 sub/tool; imported \"exec /usr/bin/timeout 2s $D/sub/tool\"", "(chmod go-w D/sub/tool)"),
+      ("chmod 777 sub/tool; imported \"exec env LANG=C nice -n 5 $D/sub/tool\"", "(chmod go-w D/sub/tool)"),
     ])
   func exposed(_ setup: String, _ cause: String) throws {
     let found = try #require(try exposure(after: setup))
@@ -48,12 +51,16 @@ struct ProgramOwnershipTests {
       "true", "chmod 1777 .", "chmod 777 sub", "ln -sf sub/../sub/tool hook",
       "chmod 777 sub/tool; imported \"exec pgrep -f $D/sub/tool\"",
       "chmod 777 sub/tool; imported \"exec setpriv --reuid nobody --clear-groups sh -c 'true; $D/sub/tool'\"",
+      "chmod 777 sub/tool; imported \"exec timeout 2 cat $D/sub/tool\"",
+      "chmod 777 sub/tool; imported \"FILE='$D/sub/tool'\"", "echo '#!/usr/bin/env sh' > hook",
     ])
   func safe(_ setup: String) throws { #expect(try exposure(after: setup) == nil) }
 
   @Test("is exposed by the script that it interprets") func interpreted() throws {
     #expect(try exposure(after: "chmod 666 hook", of: ["/bin/sh", "-e", "D/hook"]) != nil)
     #expect(try exposure(after: "chmod 666 hook", of: ["/bin/cat", "D/hook"]) == nil)
+    #expect(try exposure(after: "chmod 777 hook", of: ["/bin/sh", "-c", "true && D/hook --quiet"]) != nil)
+    #expect(try exposure(after: "chmod 777 hook", of: ["/bin/sh", "-c", "test -e D/hook"]) == nil)
   }
 
   @Test("belongs to the one user who controls it", .enabled(if: Privileges.isRoot)) func owned() throws {

@@ -40,7 +40,7 @@ extension SupervisorPlan {
     plan.siteKeys = loaded.siteKeys
     plan.earlierDefaults = earlier
     plan.programEnvironment = [
-      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AFLOAT_NODE=\(node)",
+      "PATH=\(ProgramEnvironment.searchPath)", "AFLOAT_NODE=\(node)",
       "AFLOAT_SOCKET=\(directories.socketPath)",
     ]
     plan.programEnvironment.exempt = ExemptPrograms(stateDirectory: directories.state).commands(for: configuration)
