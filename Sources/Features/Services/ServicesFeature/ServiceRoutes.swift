@@ -61,6 +61,8 @@ struct ServiceRoutes: AgentPart {
     let deadline: Instant = Clock.monotonic + ServiceCoordinator.changeLimit
     let wasPaused: Bool = try requests().intents.pauses[request.service] != nil
     try await waitUntilHealthy(node, request.service)
+    // The positions may have changed meanwhile.
+    _ = try checkChoice(of: from, request)
     let loss =
       request.acceptLoss == true ? self.views.cost(of: node, in: request.service) : nil
     let unreached = try await requests().chooseCopy(request)
@@ -131,13 +133,7 @@ struct ServiceRoutes: AgentPart {
         "\(leader) leads \(service.name), so its data is authoritative (to hand over, run afloat move \(service.name) \(from))"
       )
     }
-    if request.acceptLoss == true,
-      let better: NodeName = views.betterChoice(than: node, among: leaders, in: service.name)
-    {
-      throw Refusal(
-        .conflict, "\(better) has all data of \(node) and more, so this choice would lose writes without need",
-        advice: "use --from \(better); to keep the older data on purpose, run afloat pause \(service.name) first")
-    }
+    if request.acceptLoss == true { try refuseNeedlessLoss(from: node, among: leaders, service.name) }
     // The usual rules then choose among the replicas, and lose nothing.
     if let restored = views.rolledBackLeader(of: service.name), restored.text != from,
       views[restored, service.name]?.isPaused == true, views.isSynchronous(from, in: service.name)
@@ -153,6 +149,20 @@ struct ServiceRoutes: AgentPart {
         override: "--accept-loss")
     }
     return node
+  }
+
+  private func refuseNeedlessLoss(from node: NodeName, among leaders: [NodeName], _ name: String) throws {
+    let views: ServiceViews = self.views
+    if let better: NodeName = views.betterChoice(than: node, among: leaders, in: name) {
+      throw Refusal(
+        .conflict, "\(better) has all data of \(node) and more, so this choice would lose writes without need",
+        advice: "use --from \(better); to keep the older data on purpose, run afloat pause \(name) first")
+    }
+    if let unknown: NodeName = views.unknownPosition(for: node, among: leaders, in: name) {
+      throw Refusal(
+        .conflict, "the position of \(unknown) is not known yet, so this choice could lose writes without need",
+        advice: "try again once its database has started; to choose anyway, run afloat pause \(name) first")
+    }
   }
 
   func service(_ name: String) throws -> ServiceConfiguration {

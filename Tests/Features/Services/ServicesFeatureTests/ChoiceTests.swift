@@ -52,6 +52,20 @@ import Testing
     #expect(better(other) { $0.isRolledBack = true } == n3, "a replica that only lags is below the watermark too")
   }
 
+  @Test func `waits for the position of a replica that starts`() {
+    func unknown(_ change: (inout ServiceView, inout ServiceView) -> Void) -> NodeName? {
+      var (own, other) = (replica([("3.n1", 0)], end: 100), replica([("3.n1", 0)], end: 100))
+      change(&own, &other)
+      return ServiceViews([n2: [own], n3: [other]]).unknownPosition(for: n2, among: leaders, in: "db")
+    }
+    #expect(unknown { own, _ in (own.position, own.role) = (nil, .stopped) } == n2)
+    #expect(unknown { _, other in other.position = nil } == n3)
+    #expect(unknown { _, other in (other.position, other.role, other.hook) = (nil, .stopped, "demote") } == n3)
+    #expect(unknown { _, other in (other.position, other.role) = (nil, .stopped) } == nil)
+    #expect(unknown { own, _ in (own.position, own.isPaused) = (nil, true) } == nil)
+    #expect(unknown { _, _ in } == nil)
+  }
+
   @Test func `names the nodes that have more, or may have more`() {
     let views = ServiceViews([n2: [replica([("3.n1", 0)], end: 100)], n3: [replica([("3.n1", 0)], end: 130)]])
     #expect(

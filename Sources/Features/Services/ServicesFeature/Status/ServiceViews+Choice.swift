@@ -25,6 +25,19 @@ extension ServiceViews {
     return "writes that \(chosen) lacks are lost" + (details.isEmpty ? "" : " (\(details.joined(separator: "; ")))")
   }
 
+  /// A node whose position `betterChoice` needs, and whose database is still starting or replaying.
+  package func unknownPosition(for chosen: NodeName, among leaders: [NodeName], in service: String) -> NodeName? {
+    guard let last: NodeName = registeredLeader(of: service), chosen != last,
+      let own: ServiceView = self[chosen, service], !own.isPaused, own.hasOwnWrites != true
+    else { return nil }
+    let others: [NodeName] = leaders.filter { $0 != chosen }
+    if own.position == nil, others.contains(where: { self[$0, service]?.position != nil }) { return chosen }
+    return others.first { node in
+      guard let view: ServiceView = self[node, service], view.position == nil else { return false }
+      return view.role == .follower || view.hook == Hook.demote.words
+    }
+  }
+
   /// The healthy one of `leaders` that has all data of the replica `chosen`, and the most beyond it.
   /// Nil if `chosen` may have been set back on purpose, which an operator does during a pause, or if it reports no lineage.
   package func betterChoice(than chosen: NodeName, among leaders: [NodeName], in service: String) -> NodeName? {
