@@ -107,6 +107,8 @@ package struct VoterStanding: Hashable, Codable, Sendable {
   /// The longest lease that the node may grant, or may have granted in an earlier life.
   package var longest: TimeSpan
   package var accepted: AcceptedDocument
+  /// The document stems from a recovery that is unfinished.
+  package var isRecovering: Bool = false
 
   package init(folder: UInt64, longest: TimeSpan, accepted: AcceptedDocument) {
     self.folder = folder

@@ -187,7 +187,9 @@ package final class VotersKeeper: @unchecked Sendable {
   private func tellElector() {
     let state = store.state
     guard let accepted = state.acceptor.accepted else { return }
-    around.adopt(VoterStanding(folder: state.folder, longest: state.longestLease, accepted: accepted))
+    var standing: VoterStanding = VoterStanding(folder: state.folder, longest: state.longestLease, accepted: accepted)
+    standing.isRecovering = state.recovered != nil
+    around.adopt(standing)
   }
 
   /// A recovery stays unfinished while the disk refuses its end.
@@ -198,7 +200,9 @@ package final class VotersKeeper: @unchecked Sendable {
     {
       era = max(era, accepted.ballot.era)
     }
-    if era > store.state.finishedEra ?? 0 { try? store.update { $0.finishedEra = era } }
+    guard era > store.state.finishedEra ?? 0 else { return }
+    try? store.update { $0.finishedEra = era }
+    tellElector()
   }
 
   /// From here on this voter may grant leases that are as long. The disk knows it first, for the quiet time of the next life.

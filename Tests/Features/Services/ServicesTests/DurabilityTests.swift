@@ -90,6 +90,13 @@ private let marks = "1.n1@0 5.n1@100"
     #expect(verdict(me, copies, era: 1) == .wait(.recovered))
   }
 
+  @Test(arguments: [false, true]) func `by a record without an era is impossible during a recovery`(isRecovering: Bool)
+  {
+    var voters = VoterLists(all)
+    (voters.era, voters.isRecovering) = (1, isRecovering)
+    #expect(record.predatesRecovery(of: voters) == isRecovering)
+  }
+
   @Test func `needs one synchronous replica after the leader's reboot`() {
     #expect(verdict("n1", ["n1": own], boot: "second") == .wait(.unconfirmed(["n2", "n3"].map(node))))
     #expect(isPromotion(verdict("n1", ["n1": own, "n3": follower(marks, end: 400)], boot: "second")))
