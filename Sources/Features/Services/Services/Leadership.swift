@@ -125,6 +125,9 @@ package struct Leadership: Hashable, Sendable {
     if openingMark == nil { openingMark = end }
     defer { if !setup.spansSites || next == nil || now >= changeEnds { lastEnd = end } }
     noteAcknowledged(report)
+    if record.acknowledgements == 0 || record.copies.contains(where: report.flushed.keys.contains) {
+      mayContinueAlone = false
+    }
     guard isChosen, !isNextWritten else { return }
     if let next {
       let rule = next.commitRule

@@ -40,11 +40,6 @@ package struct OperatorOverrides: Sendable {
   /// The choice was about the time before the present leader. An exempt node keeps it, because it may have to stand again.
   mutating func forgetChoice() { if !isResuming { (chosenNode, acceptsLoss) = (nil, false) } }
 
-  /// The chosen leader has dropped its replicas. The choice must not apply again once a replica has returned.
-  mutating func noteChange(to record: ServiceRecord) {
-    if record.leader == chosenNode, record.acknowledgements == 0 { forgetChoice() }
-  }
-
   /// True if the pause is to end for all members now.
   mutating func advance(_ phase: ServicePhase, running hook: Hook?, _ now: Instant) -> Bool {
     let endsPause: Bool = isResuming && (hasTakenOver(phase) || faults.contains(.endsPauseEarly))

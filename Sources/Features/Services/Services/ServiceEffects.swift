@@ -106,6 +106,8 @@ package enum ServiceEvent: Sendable {
   case replaceSecret(String)
   /// `--from NODE`: its data counts on the first start; with `acceptsLoss` also later, whatever the lost copies had.
   case choose(NodeName, acceptsLoss: Bool)
+  /// `--accept-loss` for a leader whose commits wait: it may drop its replicas, unless one returns first.
+  case continueAlone
   case command(MemberCommand)
   /// `wakeAt` has come.
   case tick

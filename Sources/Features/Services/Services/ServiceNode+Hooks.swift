@@ -166,7 +166,6 @@ extension ServiceNode {
       return stand(now)
     }
     if leadership.isPromoted, report.leads(leadership.record.term) { promoted = (report.start, leadership.record.term) }
-    leadership.mayContinueAlone = overrides.acceptsLoss && overrides.namesThisNode
     leadership.update(report, setup, drained: drainedMembers, now: now, faults)
     if leadership.isHandoverDue(report) { begin(&leadership, now) }
     if (!leadership.isOpen && now < standsUntil) || leadership.next != nil || leadership.handover != nil {

@@ -123,6 +123,10 @@ package struct ServiceNode: Sendable {
       if node == me { restsUntil = min(restsUntil, now) }
       // The present record may still count replicas with the discarded writes.
       if overrides.isResuming, case .leading = phase { stand(now) }
+    case .continueAlone:
+      guard case .leading(var leadership) = phase else { break }
+      leadership.mayContinueAlone = true
+      (phase, copy.checkAt) = (.leading(leadership), now)
     case .command(let command):
       guard hasDatabase, !overrides.knowsPause else { break }
       (copy.command, copy.commandEnds, copy.retryAt) = (command, now + setup.choiceLifetime, now)
@@ -309,7 +313,6 @@ package struct ServiceNode: Sendable {
   mutating func adopt(chosen record: StampedRecord) {
     if record.record.term != chosen?.record.term { copy.forgetComparison() }
     if record.stamp.term != chosen?.stamp.term { sites.yieldsUntil = Instant(nanoseconds: .min) }
-    if setup.keepsReplica, record.stamp.term == chosen?.stamp.term { overrides.noteChange(to: record.record) }
     chosen = record
     comparesSince = nil
     dropWatermark(voidedBy: record.record)

@@ -216,6 +216,17 @@ extension ServiceCoordinator {
     return try await choose(from, for: request.service, acceptsLoss: acceptsLoss)
   }
 
+  /// Only the leader is told. It is no choice of data, which would hold up a failover.
+  func continueAlone(_ request: APIPauseRequest, on leader: NodeName) async throws {
+    controls.record(
+      "service_copy_chosen", subject: request.service,
+      cause: "\(request.by ?? "an operator") lets \(leader) commit alone, accepting possible data loss")
+    if leader == plan.node { return services.continueAlone(request.service) }
+    guard await isRecorded(.continueAlone(service: request.service), by: leader) else {
+      throw Refusal(.unavailable, "\(leader) did not respond; see afloat members")
+    }
+  }
+
   func commandMember(_ request: APIServiceCommand) async throws {
     guard let node = NodeName(request.node), let command = MemberCommand(rawValue: request.command.rawValue) else {
       throw Refusal(.notFound, "there is no member \(request.node)")

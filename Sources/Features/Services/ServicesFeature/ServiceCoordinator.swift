@@ -155,6 +155,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     case .moveService(let request): return reply.send(after: { .moved(try await self.moveFromHere(request)) })
     case .chooseCopy(let service, let node, let acceptsLoss):
       services.choose(node, for: service, acceptsLoss: acceptsLoss)
+    case .continueAlone(let service): services.continueAlone(service)
     case .commandMember(let service, let command): services.command(command, for: service)
     }
     reply.send(.recorded(digest: 0))

@@ -15,6 +15,8 @@ enum ServicePeerCommand: Codable {
   case moveService(APIMoveRequest)
   /// On the first start of a service the data of this node counts.
   case chooseCopy(service: String, from: NodeName, acceptsLoss: Bool)
+  /// Commit without the replicas that you wait for.
+  case continueAlone(service: String)
   /// Restart your database, or make your replica anew.
   case commandMember(service: String, MemberCommand)
 }

@@ -65,6 +65,12 @@ struct ServiceRoutes: AgentPart {
     _ = try checkChoice(of: from, request)
     let loss =
       request.acceptLoss == true ? self.views.cost(of: node, in: request.service) : nil
+    if request.acceptLoss == true, !wasPaused, views.waitsForReplicas(node, in: request.service) {
+      try await requests().continueAlone(request, on: node)
+      var answer: APIPauseAnswer = APIPauseAnswer(service: request.service, paused: false, changed: false)
+      answer.lost = loss
+      return answer
+    }
     let unreached = try await requests().chooseCopy(request)
     var answer = try await requests().resume(request, from: node, waitingUntil: deadline)
     answer.changed = wasPaused && !answer.paused
@@ -121,8 +127,9 @@ struct ServiceRoutes: AgentPart {
     }
     let views = self.views
     let hasLoss = views.loss(in: service.name) != nil || !views.ownWrites(in: service.name).isEmpty
-    if request.acceptLoss == true, views.waitsForReplicas(node, in: service.name), !hasLoss {
-      guard service.postgresql.strict == true else { return node }
+    if request.acceptLoss == true, views.waitsForReplicas(node, in: service.name) {
+      // A paused service may have been restored.
+      guard service.postgresql.strict == true, views[node, service.name]?.isPaused != true else { return node }
       throw Refusal(
         .conflict, "\(service.name) has `strict: yes`, so \(node) never commits alone",
         advice: "repair a replica, or set `strict: no`")

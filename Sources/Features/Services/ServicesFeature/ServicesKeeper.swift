@@ -180,6 +180,8 @@ package final class ServicesKeeper: Sendable {
 
   func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
 
+  func continueAlone(_ service: String) { lane(service)?.post(.continueAlone) }
+
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
 
   package func leaseIs(_ number: UInt64, of service: String) { lane(service)?.leaseIs(number) }

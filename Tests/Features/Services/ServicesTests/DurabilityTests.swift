@@ -52,16 +52,23 @@ private let marks = "1.n1@0 5.n1@100"
   func `continues alone after an accepted loss, in its term, until a replica streams`(wasOpen: Bool) {
     var stage = leader(record, wasOpen ? connected : alone)
     #expect(replicas(&stage, alone) == ["n2", "n3"])
-    stage.tell(.choose(node("n1"), acceptsLoss: true))
+    stage.tell(.continueAlone)
     #expect(replicas(&stage, alone) == [])
     #expect(stage.node.view == .leading && stage.node.chosen?.record.term == record.term)
     #expect(replicas(&stage, connected) == ["n2", "n3"])
     #expect(replicas(&stage, alone) == ["n2", "n3"])
   }
 
+  @Test func `forgets an accepted loss if a replica returns first`() {
+    var stage = leader(record, connected)
+    stage.tell(.continueAlone)
+    #expect(replicas(&stage, connected) == ["n2", "n3"])
+    #expect(replicas(&stage, alone) == ["n2", "n3"])
+  }
+
   @Test func `never continues alone if the file says strict`() {
     var stage = leader(record, connected, isStrict: true)
-    stage.tell(.choose(node("n1"), acceptsLoss: true))
+    stage.tell(.continueAlone)
     #expect(replicas(&stage, alone) == ["n2", "n3"])
   }
 }

@@ -61,10 +61,13 @@ package struct ServiceViews: Equatable, Sendable {
     }
   }
 
-  /// Whether `node` leads, and none of its synchronous replicas is connected.
+  /// Whether `node` leads or is about to, and lacks only a synchronous replica.
   func waitsForReplicas(_ node: NodeName, in service: String) -> Bool {
-    guard leader(of: service) == node, let view: ServiceView = self[node, service] else { return false }
-    return view.acknowledgements > 0 && view.copies.allSatisfy { view.connected?[$0.text] == nil }
+    guard primary(of: service) == node, let view: ServiceView = self[node, service], loss(in: service) == nil,
+      ownWrites(in: service).isEmpty
+    else { return false }
+    return (view.acknowledgements > 0 || view.phase == .promoting)
+      && view.copies.allSatisfy { view.connected?[$0.text] == nil }
   }
 
   /// The leader of a service, also while it admits no client for lack of a replica.
