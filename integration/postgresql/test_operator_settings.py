@@ -82,8 +82,9 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
     system.sql(delayed, "set default_transaction_isolation = 'read committed'; alter system set recovery_min_apply_delay = '1h'; "
                         "select pg_reload_conf()")
     system.wait_for_status(prompt, "recovery_min_apply_delay is 1h")
+    system.configure("strict: yes")
     system.wait_for_status(prompt, f"^DEGRADED.*commits would wait for the delayed replay on {delayed.name}")
-    system.configure("strict: no")
+    system.configure("")
     system.write(10)
     system.wait_until_ok()
     system.assert_rows(system.fail_over(leader), 10)

@@ -90,7 +90,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var hasTLS: Bool?
   /// Its files set archive_command or archive_library.
   package var hasArchiveCommand: Bool?
-  /// Its replay is delayed or paused, so it would not stream from a new leader at once.
+  /// It has recovery_min_apply_delay, so it would not stream from a new leader at once.
   package var delaysReplay: Bool?
   /// shared_preload_libraries, by its files.
   package var preloadedLibraries: [String]?

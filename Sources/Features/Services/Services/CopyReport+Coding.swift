@@ -8,6 +8,7 @@ extension CopyReport: Codable {
     case role, identity, position, applied, history, start, copies, streaming, reason, fit, pid, alone
     case committed, required, detached, delayed, ahead, transfer, unreachable
     case needsTransfer = "needs_transfer"
+    case replayDelay = "replay_delay"
     case rolledBack = "rolled_back"
     case userData = "user_data"
     case ownWrites = "own_writes"
@@ -85,7 +86,7 @@ extension CopyReport: Codable {
   private static var flags: [(Key, WritableKeyPath<CopyReport, Bool>)] {
     [
       (.detached, \.isDetached), (.delayed, \.isDelayed), (.ahead, \.isAhead), (.rolledBack, \.isRolledBack),
-      (.needsTransfer, \.needsTransfer),
+      (.needsTransfer, \.needsTransfer), (.replayDelay, \.hasReplayDelay),
     ]
   }
 

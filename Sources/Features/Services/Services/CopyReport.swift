@@ -36,6 +36,8 @@ package struct CopyReport: Hashable, Sendable {
   package var isDetached = false
   /// Of a replica: it holds replay back, so its promotion would take long.
   package var isDelayed = false
+  /// Of a replica: a setting delays its replay, so it streams from a new leader only after that delay.
+  package var hasReplayDelay: Bool = false
   /// Of a replica: its content shows that the leader has lost entries, whatever the positions say.
   package var isAhead = false
   /// Of a replica: users wrote to it outside the service's terms, and the leader lacks that. Nil if the hook cannot tell.

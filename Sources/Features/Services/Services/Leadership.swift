@@ -25,6 +25,8 @@ package struct Leadership: Hashable, Sendable {
   var handover: Handover?
   /// An operator has accepted that commits rest on this disk alone.
   var mayContinueAlone: Bool = false
+  /// See `CopyReport.hasReplayDelay`.
+  private var delayed: Set<NodeName> = []
   /// The leader's position at the last look: a copy that has reached it by now keeps up.
   private var lastEnd = UInt64.max
   /// During a change, checks come faster than another site can respond. So `lastEnd` stands still until then.
@@ -188,8 +190,18 @@ package struct Leadership: Hashable, Sendable {
     if reachable.count(where: { report.flushed[$0].map { $0 >= lastEnd } ?? false }) >= max(1, setup.synchronous) {
       copies = reachable
     }
-    if setup.keepsReplica, copies.count == 1, setup.isStrict || !mayContinueAlone { return record }
+    if copies.count == 1, keepsReplica(setup) { return record }
     return record.with(copies: copies, acknowledgements: min(setup.synchronous, copies.count - 1))
+  }
+
+  mutating func note(_ node: NodeName, hasReplayDelay: Bool) {
+    if hasReplayDelay { delayed.insert(node) } else { delayed.remove(node) }
+  }
+
+  /// By default, a delayed replica is none of the three possible leaders, because commits would wait for it after a failover.
+  private func keepsReplica(_ setup: ServiceSetup) -> Bool {
+    let prompt: Int = Set(setup.databases).subtracting(setup.neverLeading).subtracting(delayed).count
+    return setup.isStrict || setup.keepsReplica && !mayContinueAlone && prompt >= 3
   }
 
   // MARK: Handing over

@@ -25,7 +25,8 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   case keep(StampedRecord)
   case kept(Stamp)
   /// The answer to `chosen` of this term: whether that node could lead now, and whether the leader lacks writes.
-  case standby(Term, isReady: Bool, knowsLostWrites: Bool? = nil, hasOwnWrites: Bool? = nil)
+  case standby(
+    Term, isReady: Bool, knowsLostWrites: Bool? = nil, hasOwnWrites: Bool? = nil, hasReplayDelay: Bool? = nil)
   /// The lease is about to be free for the receiver, which stands for it for a while, even if it is drained or `failover` is manual.
   case invite
   /// An operator moves the service from the leader of this term to the receiver.

@@ -93,8 +93,12 @@ extension ServiceNode {
     case .invite:
       invitedUntil = now + setup.patience
       restsUntil = now
-    case .standby(let term, let isReady, let knowsLostWrites, let hasOwnWrites):
+    case .standby(let term, let isReady, let knowsLostWrites, let hasOwnWrites, let hasReplayDelay):
       guard term == ownTerm else { return }
+      if case .leading(var leadership) = phase {
+        leadership.note(node, hasReplayDelay: hasReplayDelay == true)
+        phase = .leading(leadership)
+      }
       standbys.note(
         node, knowsLostWrites: knowsLostWrites ?? false, hasOwnWrites: hasOwnWrites ?? false, every: setup.every, now)
       standbys.note(node, isReady: isReady, every: setup.every, now)
@@ -169,7 +173,8 @@ extension ServiceNode {
     if hasDatabase || isLost, record.stamp.term.node != me {
       let answer = ServiceMessage.standby(
         record.stamp.term, isReady: Successors.isReady(self), knowsLostWrites: isLost ? true : nil,
-        hasOwnWrites: evidence.hasOwnWrites ? true : nil)
+        hasOwnWrites: evidence.hasOwnWrites ? true : nil,
+        hasReplayDelay: copy.report?.hasReplayDelay == true ? true : nil)
       effects.append(.send(answer, to: record.stamp.term.node))
     }
     guard isNew else { return }

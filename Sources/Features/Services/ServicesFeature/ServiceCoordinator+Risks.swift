@@ -96,10 +96,13 @@ extension ServiceCoordinator {
   private func strictRisks(without node: NodeName) -> [Risk] {
     let views: ServiceViews = views
     let databases: Int = plan.cluster.members.count { $0.role == .voter }
-    return plan.services.filter { $0.keepsReplica(of: databases) }.compactMap { service in
-      let healthy: [NodeName] = views.byNode.keys.filter {
-        views[$0, service.name]?.isFit == true && !service.postgresql.neverPromoted.contains($0)
-      }
+    return plan.services.compactMap { service in
+      let barred: [NodeName] = service.postgresql.neverPromoted
+      let delayed: [NodeName] = views.nodes(in: service.name) { $0.database?.delaysReplay == true }
+      guard service.keepsReplica(of: databases - delayed.count { !barred.contains($0) }) else { return nil }
+      // A delayed replica would not stream from a successor.
+      let useless: [NodeName] = barred + (views.leader(of: service.name) == node ? delayed : [])
+      let healthy: [NodeName] = views.nodes(in: service.name) { $0.isFit }.filter { !useless.contains($0) }
       guard healthy.contains(node), healthy.count(where: { $0 != node && intents.drains[$0] == nil }) < 2 else {
         return nil
       }

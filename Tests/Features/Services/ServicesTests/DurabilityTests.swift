@@ -59,6 +59,13 @@ private let marks = "1.n1@0 5.n1@100"
     #expect(replicas(&stage, alone) == ["n2", "n3"])
   }
 
+  @Test(arguments: [false, true]) func `does not count a delayed replica, unless the file says strict`(isStrict: Bool) {
+    var stage = leader(record, alone, isStrict: isStrict)
+    stage.tell(.message(.standby(stage.term!, isReady: false, hasReplayDelay: true), from: node("n3")))
+    #expect(replicas(&stage, alone) == (isStrict ? ["n2", "n3"] : []))
+    #expect(stage.node.view == (isStrict ? .promoting : .leading))
+  }
+
   @Test func `forgets an accepted loss if a replica returns first`() {
     var stage = leader(record, connected)
     stage.tell(.continueAlone)

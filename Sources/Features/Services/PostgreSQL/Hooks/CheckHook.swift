@@ -230,6 +230,7 @@ struct CheckHook {
       var report = CopyReport(role: .follower, isStreaming: replay.sender != nil)
       cluster.session.sender = replay.sender
       (report.isDetached, report.isDelayed) = (replay.isDetached, replay.delay != nil || fileThatForbidsWrites != nil)
+      report.hasReplayDelay = replay.hasApplyDelay
       report.isAhead = !report.isStreaming && leaderPeer.map { cluster.isAhead(of: $0) } ?? false
       let waited = Clock.monotonic - began
       let isCaughtUp = replay.waitsForWAL || (report.isStreaming && replay.applied >= state.end)
@@ -287,6 +288,7 @@ struct ReplayState {
   var isPaused: Bool
   /// The reason why it replays late on purpose.
   var delay: String?
+  var hasApplyDelay: Bool
 
   init(_ connection: Connection) throws(HookEnd) {
     let row = try connection.row(
@@ -307,6 +309,7 @@ struct ReplayState {
     sender = row[4].isEmpty ? nil : row[4]
     isDetached = row[0] == "t" && row[5] == "f"
     isPaused = row[6] == "t"
+    hasApplyDelay = row[7] != "0"
     delay = isPaused ? "WAL replay is paused" : row[7] == "0" ? nil : "recovery_min_apply_delay is \(row[7])"
   }
 }

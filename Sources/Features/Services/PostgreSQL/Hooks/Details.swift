@@ -262,7 +262,7 @@ extension CheckHook {
     if cluster.session.stalledReplay.time(of: hasWork ? replay.applied : nil) >= Self.stallTime {
       details.problems.append("WAL replay has stalled, which would delay a failover to this replica")
     }
-    if replay.delay != nil { details.delaysReplay = true }
+    if replay.hasApplyDelay { details.delaysReplay = true }
     let isFarBehind = report.history.map { $0.end - $0.applied > Self.longReplay } ?? false
     if let delay = replay.delay
       ?? (isFarBehind ? "it has more than \(Self.longReplay >> 20) MiB of WAL to replay" : nil)

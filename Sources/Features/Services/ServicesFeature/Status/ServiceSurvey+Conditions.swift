@@ -74,7 +74,7 @@ extension ServiceSurvey {
     for words in copies(of: service, configured) { add(.serviceFewReplicas, "service \(name): \(words)") }
     add(
       .serviceFewReplicas, delayAfterFailover(of: service, configured),
-      remedy: "give a delayed replica `promote: no`, or set `strict: no`")
+      remedy: "add a replica without a delay, or remove `strict: yes`")
     for member in service.members {
       for words in agentProblems(of: member, service) + problems(of: member, service, configured) {
         add(.serviceMemberProblem, "service \(name): \(words)", nodes: [member.name])
@@ -148,12 +148,12 @@ extension ServiceSurvey {
     ]
   }
 
-  /// A strict successor needs a second replica, and a delayed one streams from it only once its delay has passed.
+  /// With `strict: yes` a successor needs a second replica, and a delayed one streams from it only once its delay has passed.
   private func delayAfterFailover(of service: APIService, _ configured: ServiceConfiguration) -> String? {
     let leaders: [String] = sources.configuration.leaders(of: configured).map(\.text)
     let replicas: [APIServiceMember] = service.members.filter { leaders.contains($0.name) && $0.name != service.leader }
     let delayed: [String] = replicas.filter { $0.database?.delaysReplay == true }.map(\.name)
-    guard configured.keepsReplica(of: sources.configuration.cluster?.leaders.count ?? 0), !delayed.isEmpty,
+    guard configured.postgresql.strict == true, !delayed.isEmpty,
       replicas.count - delayed.count < 2
     else { return nil }
     return
