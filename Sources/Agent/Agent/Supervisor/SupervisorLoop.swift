@@ -17,7 +17,7 @@ enum SupervisorPhase: Equatable {
   case partingWithVIPs(Instant)
   /// The balancer finishes what is in flight, until the instant at the latest; then it is killed.
   case draining(Instant)
-  /// The kernel delivers what the balancer has left to it, until the first instant at the latest. See SupervisorStop.swift.
+  /// The kernel delivers what the balancer has left to it, until the first instant at the latest. See `LastDeliveries`.
   case delivering(Instant, nextLook: Instant)
   /// The elector gives up what is left, until the instant at the latest; then it is killed and the guardian cleans up.
   case ending(Instant, killed: Bool)
@@ -312,7 +312,9 @@ final class SupervisorLoop {
       }
     }
     if case .delivering(let deadline, let nextLook) = phase, now >= nextLook {
-      if let next = nextLookAtDeliveries(now, deadline: deadline) {
+      let kept = supervisor.board.view.keptVIPs
+      let deliveries = LastDeliveries(plan, held: Set(hooks.held.keys), kept: kept, logger: logger)
+      if elector.isRunning, let next = deliveries.nextCheck(now, deadline: deadline) {
         phase = .delivering(deadline, nextLook: next)
       } else {
         phase = .ending(now + plan.handoverOnStop, killed: false)

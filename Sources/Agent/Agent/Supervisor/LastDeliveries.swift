@@ -7,21 +7,26 @@ internal import Kernel
 internal import Logging
 internal import Primitives
 
-extension SupervisorLoop {
+struct LastDeliveries {
   private static let deliveryLookInterval = TimeSpan.milliseconds(50)
   /// Looks read a table of all connections: they take at most one part of so many of the time.
   private static let shareOfDeliveryLooks: Int64 = 10
 
-  private var keptVIPs: Set<String> {
-    supervisor.board.view.keptVIPs.union((plan.elector?.vips ?? []).filter(\.outlastsHolding).map(\.name))
+  private let plan: SupervisorPlan
+  private let heldVIPs: Set<String>
+  private let keptVIPs: Set<String>
+  private let logger: Logger
+
+  init(_ plan: SupervisorPlan, held: Set<String>, kept: Set<String>, logger: Logger) {
+    (self.plan, heldVIPs, self.logger) = (plan, held, logger)
+    keptVIPs = kept.union((plan.elector?.vips ?? []).filter(\.outlastsHolding).map(\.name))
   }
 
   /// When to look again whether the elector may end; nil: now. What is not delivered by the deadline is reset, so that nobody
   /// waits for the rest of it.
-  func nextLookAtDeliveries(_ now: Instant, deadline: Instant) -> Instant? {
-    guard elector.isRunning else { return nil }
+  func nextCheck(_ now: Instant, deadline: Instant) -> Instant? {
     let listeners = plan.balancer?.listeners ?? []
-    let here = keptVIPs.union(hooks.held.keys)
+    let here = keptVIPs.union(heldVIPs)
     let addresses = Set(here.flatMap { plan.addresses(of: $0) })
     guard !addresses.isEmpty else { return nil }
     let ports = Set(listeners.flatMap { $0.bind.map(\.port) })
