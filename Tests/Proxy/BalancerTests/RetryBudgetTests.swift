@@ -19,6 +19,14 @@ import Testing
     }
   }
 
+  @Test func `remembers a failure to connect however often a client waits for a writer`() {
+    var state = RetryState()
+    for _ in 0..<1_000 {
+      _ = state.handle(.connectFailed(isRefused: true), RetryState.Facts())
+      #expect(state.hasFailedToConnect)
+    }
+  }
+
   @Test(arguments: [1, 64]) func `keeps its share when all requests fail`(clients: Int) {
     var budget = RetryBudget()
     let count = (0..<10_000).count { request in

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lab import invariant, wait_until
+from support.proxy.tls_site import Site
 from support.writers.site import writer_of
 
 PORT = 7000
@@ -102,18 +103,37 @@ def test_three_voters_keep_one_writer(stage):
 
 
 def test_the_survivor_of_a_pair_decides_alone(stage):
-    cluster, hosts, servers = start(stage, 2)
+    cluster, hosts, _ = start(stage, 2)
     holder = cluster.wait_for_holder()
     (other,) = (agent for agent in cluster.agents if agent is not holder)
-    assert reached(kept := connect(other)) == hosts["a"].name
     other.write(Path(other.configuration).read_text().replace("{a: ", "{first: "))
     assert other.afloat("reload").returncode == 0
     expect([other], "first")
+    assert reached(kept := connect(other)) == hosts["a"].name
+
+    # The former writer still runs, so only the fence can end this connection.
     cluster.lan.silence(holder.host)
-    servers["a"].kill()
-    servers["a"].wait()
+    wait_until(lambda: other.holder() == other.name, 30, "the takeover")
+    wait_until(lambda: other.afloat("move", "db", "b").returncode == 0, 30, "the survivor's move", every=0.5)
     assert reached(connect(other)) == hosts["b"].name
-    assert reached(kept) is None
-    start_server(hosts["a"])
+    with invariant():
+        assert reached(kept) is None
     cluster.lan.restore(holder.host)
     expect(cluster.agents, "b")
+
+
+def test_a_standalone_node_drops_the_bytes_of_a_client_that_has_left():
+    """The writer has no check, so clients keep trying its closed port."""
+    with Site() as site:
+        site.start(f'listeners: {{db: {{bind: ["*:{PORT}"], mode: tcp, pool: db}}}}\n'
+                   "pools: {db: {balance: one, servers: {a: $b1:6379}, check: none}}\n")
+        expect([site.agent], "a")
+        leaving, staying = (site.lan.client.connect(site.address, PORT, timeout=30) for _ in range(2))
+        leaving.sendall(b"SET late 1\r\n")
+        leaving.close()
+        wait_until(lambda: site.agent.query("listeners")[0]["accepted"] == 2 and site.agent.query("listeners")[0]["connections"] == 1,
+                   10, "the end of the client that has left")
+        start_server(site.backend)
+        assert reached(staying) == site.backend.name
+        with invariant():
+            assert site.backend.run("redis-cli", "exists", "late").stdout.strip() == "0"

@@ -98,7 +98,8 @@ package struct RetryState {
   package mutating func handle(_ event: Event, _ facts: Facts) -> Action {
     switch event {
     case .connectFailed(let isRefused):
-      connectFailureCount &+= 1
+      // A client that waits for a writer fails more often than this counts.
+      if connectFailureCount < .max { connectFailureCount += 1 }
       let isAllowed = facts.causes.contains(.connect) && Int(connectFailureCount) <= facts.attempts
       guard isAllowed else { return .giveUp }
       guard facts.pauses else { return .otherServer(isFree: isRefused) }

@@ -24,6 +24,11 @@ extension Worker {
   mutating func endPause(_ index: ClientIndex, _ client: Client) {
     precondition(client.pointee.exchange.retries.hasFailedToConnect, "only a pause leaves a request without a server")
     let (pool, last) = (client.pointee.exchange.pool, client.pointee.lastServer)
+    // As in the queue, the bytes of a client that has left must not reach a later writer.
+    if snapshot.pools[pool].terms.hasOneWriter, client.pointee.stream.peerClosed {
+      client.pointee.exchange.notes.ending = .leftQueue
+      return closeClient(index, client, abortively: false)
+    }
     let place = last.exists && !snapshot.pools[pool].terms.hasOneWriter ? place(of: last, in: pool) : -1
     if place >= 0, tables[pool].takesSticky(place, now), !(snapshot.pools[pool].terms.isLeased && hasLostLease(pool)) {
       if client.pointee.phase == .tunnel { return openTunnel(index, client, to: last) }
