@@ -9,7 +9,7 @@
 #include <time.h>
 
 // From mysql.h; they are part of the ABI of libmariadb.so.3.
-enum { local_infile = 8, verify_certificate = 21, use_tls = 38, non_blocking = 6000, wait_read = 1, wait_write = 2 };
+enum { local_infile = 8, verify_certificate = 21, use_tls = 38, non_blocking = 6000, restricted_auth = 7026, wait_read = 1, wait_write = 2 };
 
 static struct {
   int (*start_library)(int, char **, char **);
@@ -98,6 +98,9 @@ afloat_mariadb *afloat_mariadb_open(int milliseconds) {
   if (!session) return 0;
   session->deadline = milliseconds_now() + milliseconds;
   session->connection = my.init(0);
+  // The server names the plugin, and others would prompt on the terminal or send the password in clear. Releases before 3.3 lack the option.
+  if (session->connection)
+    my.option(session->connection, restricted_auth, "mysql_native_password,caching_sha2_password,sha256_password,client_ed25519,parsec");
   // A server may ask its client for any local file, unless that is turned off. Without verification, TLS is optional.
   const unsigned off = 0;
   const char yes = 1, no = 0;
