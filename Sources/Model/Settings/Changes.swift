@@ -38,7 +38,8 @@ extension Configuration {
     let isEqual: KeyValuePairs<String, Bool> = [
       "cluster": ownCluster == other.cluster, "vips": areEqual(\.vips) { $0.name },
       "services": areEqual(\.services) { $0.name }, "listeners": areListenersEqual,
-      "pools": areEqual(\.pools) { $0.name }, "alerts": areEqual(\.alerts) { $0.id }, "dns": dns == other.dns,
+      "pools": areEqual(\.pools) { $0.name } && votedPools == other.votedPools, "alerts": areEqual(\.alerts) { $0.id },
+      "dns": dns == other.dns,
       "cloud": cloud == other.cloud, "bgp": bgp == other.bgp, "balancer": balancer == other.balancer,
       "log": log == other.log, "api": api == other.api, "haproxy": haproxy == other.haproxy,
     ]

@@ -22,6 +22,7 @@ extension Configuration {
     defer { siteVariants = [:] }
     // The witness has no clients and no web servers, so it would find every pool down.
     guard member.role != .witness, let site = member.site else {
+      votedPools = pools.filter { $0.balance == .one }
       (listeners, pools, checkScripts, dns) = ([], [], [], nil)
       return
     }

@@ -96,6 +96,8 @@ package struct Configuration: Equatable, Sendable {
   package var listeners: [ListenerConfiguration] = []
   package var directListeners: [DirectListener] = []
   package var pools: [PoolConfiguration] = []
+  /// The witness of a cluster that spans sites has no pools, but grants the leases of those with `balance: one`.
+  package var votedPools: [PoolConfiguration] = []
   package var checkScripts: [CheckScript] = []
   var errorPagePositions: [String: Position] = [:]
   var passwordPositions: [String: Position] = [:]

@@ -100,7 +100,7 @@ extension Reader {
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
     configuration.pathPositions = pathPositions
     if problems.isEmpty { Lint.addWarnings(to: &configuration, references) }
-    let advice: [String] = configuration.cacheAdvice + configuration.backupAdvice
+    let advice: [String] = configuration.cacheAdvice + configuration.backupAdvice + configuration.writerAdvice
     configuration.advice += advice
     configuration.warnings += advice + remarks
     for pool in references.pools where !references.usedPools.contains(pool) {

@@ -21,7 +21,7 @@ extension Reader {
         fields["servers"], "it has \(pool.servers.count) servers", "list at most \(WriterOrder.maximumServerCount)")
     }
     for server in pool.servers where server.site != nil {
-      refuse(fields["servers"]?[server.name]?["site"], "all sites share the writer")
+      refuse(fields["servers"]?[server.name]?["site"], "all members of the cluster share the writer")
     }
     if pool.affinity != .none { refuse(fields["affinity"], "all clients get the same server") }
     if pool.slowStart > .zero { refuse(fields["slow_start"], "the writer gets all clients at once") }
@@ -46,6 +46,15 @@ extension Reader {
 }
 
 extension Configuration {
+  /// The servers may be each site's own, so this is no error.
+  var writerAdvice: [String] {
+    guard dns?.sites.count ?? 0 > 1, cluster?.spansSites != true else { return [] }
+    return pools.filter { $0.balance == .one }.map {
+      "pool \($0.name): each site chooses its own writer, so servers that several sites use may get two "
+        + "(give each site its own servers, or let one cluster span the sites)"
+    }
+  }
+
   /// The writers of its pools need a majority. A pair goes by the holder of its first VIP instead.
   package var hasWritersByMajority: Bool {
     (cluster?.voterNames.count ?? 0) > 2 && pools.contains { $0.balance == .one }

@@ -63,6 +63,14 @@ private let agency =
     #expect(file.pools[0].servers.map(\.member) == [nil])
   }
 
+  @Test func `the witness keeps its vote on a pool's writer`() throws {
+    var file = try parse(
+      database + "listeners: {db: {bind: '*:3307', mode: tcp, pool: one}}\n"
+        + "pools: {one: {balance: one, servers: {a: '192.0.2.21:3306'}}}\n")
+    file.localize(for: try #require(NodeName("w1")))
+    #expect(file.pools.isEmpty && file.votedPools.map(\.name) == ["one"])
+  }
+
   @Test func `a write waits for more replicas than the leader's site has`() throws {
     let file = try parse(database.replacing("role: witness", with: "site: berlin"))
     #expect(file.services[0].synchronous == 2)

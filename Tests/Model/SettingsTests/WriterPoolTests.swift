@@ -35,4 +35,21 @@ import Testing
       pool.check.every == .milliseconds(milliseconds) && pool.check.down == pool.check.every && pool.check.rise == 1)
     #expect(pool.queue.timeout == .seconds(30))
   }
+
+  @Test func `warn that separate sites choose a writer each`() throws {
+    let sites =
+      "sites: {a: 192.0.2.100, b: 198.51.100.100}\n"
+      + "dns: {zone: ha.example.com, site: a, key: 'file:key', names: {shop: {}}}\n"
+    let configuration = try Configuration.parse(Array((file("check: tcp") + sites).utf8), file: "/afloat.yaml")
+    #expect(configuration.advice.contains { $0.contains("each site chooses its own writer") })
+  }
+
+  @Test func `give a witness the check's password`() throws {
+    let members = "{n1: 192.0.2.11, n2: 192.0.2.12, w: {address: 192.0.2.13, role: witness}}"
+    let text =
+      "cluster: {name: lab, interface: eth0, key: 'file:key', members: \(members)}\n"
+      + file("check: {galera: {password: 'file:pw'}}")
+    let configuration = try Configuration.parse(Array(text.utf8), file: "/e/afloat.yaml")
+    #expect(configuration.filesOfWitness(file: "/e/afloat.yaml").paths.contains("/e/pw"))
+  }
 }

@@ -37,6 +37,7 @@ extension SupervisorPlan {
       node: node, elector: configuration.elector(node: node, keys: loaded.keys), balancer: balancer,
       user: Privileges.serviceUser(), drainOnStop: configuration.balancer.stopTimeout)
     if let dns = configuration.dns, !dns.isWitness { plan.farewellToSites = min(dns.deadAfter * 3 / 10, .seconds(1)) }
+    plan.votedPools = configuration.votedPools
     plan.siteKeys = loaded.siteKeys
     plan.earlierDefaults = earlier
     plan.programEnvironment = [

@@ -11,6 +11,8 @@ package struct SupervisorPlan: Sendable {
   package var elector: ElectorConfiguration?
   /// Nil where no listener is configured.
   package var balancer: BalancerConfiguration?
+  /// See `Configuration.votedPools`.
+  package var votedPools: [PoolConfiguration] = []
   /// The children run as this user.
   package var user: String
   /// All that checks and hooks get, `NAME=VALUE` each.

@@ -1,5 +1,5 @@
 // A pool with `balance: one` under crashes, stalls, partitions, lost disks, drifting clocks, failing servers and operators' moves.
-// Every third seed has only faults that must not replace the writer.
+// Every third seed has only faults that must not replace the writer. In half of the others, one voter is a witness of little use.
 
 internal import Primitives
 package import Services
@@ -36,6 +36,8 @@ package struct WriterSimulation {
     var lastMessage: [Int64]
   }
 
+  private enum Witness: CaseIterable { case withoutBalancer, withoutChecks, blind }
+
   private enum Step {
     case start, fault
     case event(WriterNode.Event)
@@ -62,6 +64,10 @@ package struct WriterSimulation {
   private var forwarded: WriterRecord?
   private var isMild: Bool { seed % 3 == 0 }
 
+  private func witness(_ index: Int) -> Witness? {
+    seed % 3 == 1 && index == voters.count - 1 ? Witness.allCases[Int(seed / 3 % 3)] : nil
+  }
+
   package init(seed: UInt64, fault: WriterNode.Fault? = nil) {
     (self.seed, self.fault, random) = (seed, fault, SeededRandom(seed: seed))
     let (count, voterCount): (Int, Int) = [(3, 3), (3, 3), (4, 3), (5, 5)][Int(draw(4))]
@@ -77,7 +83,7 @@ package struct WriterSimulation {
       time = next.at
       take(next.step, next.member, life: next.life)
     }
-    for index in members.indices where liveOrder(of: index) == nil {
+    for index in members.indices where liveOrder(of: index) == nil && witness(index) != .withoutBalancer {
       fail("\(members[index].name) has no writer in the end")
     }
   }
@@ -115,9 +121,10 @@ package struct WriterSimulation {
   }
 
   private mutating func runChecks(_ index: Int) {
+    guard witness(index) != .withoutChecks else { return }
     for server in Self.servers.indices where draw(2) == 0 || time > Self.calm - 4_000 {
       let isBlind: Bool = members[index].blind.server == server && time < members[index].blind.until
-      members[index].verdicts[server] = isBlind || time < downUntil[server] ? .down : .up
+      members[index].verdicts[server] = isBlind || witness(index) == .blind || time < downUntil[server] ? .down : .up
     }
   }
 
@@ -127,7 +134,8 @@ package struct WriterSimulation {
     }
     let now: Instant = clock(index)
     let view = WriterNode.View(
-      granters: VoterLists(voters), voters: voters, servers: servers, unixMilliseconds: now.nanoseconds / 1_000_000)
+      granters: VoterLists(voters), voters: voters, servers: witness(index) == .withoutBalancer ? nil : servers,
+      unixMilliseconds: now.nanoseconds / 1_000_000)
     let before: Instant? = members[index].node?.leaseEnd(view.granters)
     let effects: [WriterNode.Effect] = members[index].node?.handle(event, view, now: now) ?? []
     if effects.contains(.fence) || members[index].node?.leaseEnd(view.granters) != before {

@@ -41,10 +41,26 @@ import Testing
 
   @Test(arguments: [
     ["duu", "uuu", "uuu"], ["duu", "uuu"], ["duu", "???"], ["duu"], ["ddd", "ddd", "ddd"], ["uuu", "ddd", "ddd"],
+    // A witness that reaches no server gives one member no majority.
+    ["duu", "uuu", "ddd"],
     // Only one of the members that see a master has seen the new one.
     ["dud", "ddd", "udd"],
   ])
   func `keeps the writer`(votes: [String]) { #expect(writer(after: votes, from: "a") == "a") }
+
+  @Test func `counts a server as down when its check is never made`() {
+    let now = Instant(nanoseconds: 0)
+    let view = WriterNode.View(
+      granters: VoterLists(names), voters: names, servers: [.init(address: "a", name: "a", verdict: .unknown)],
+      unixMilliseconds: 0)
+    var node = WriterNode(me: names[0], members: names, stored: nil, life: 1, now: now)
+    let reported = (1...30).map { _ in
+      _ = node.handle(.tick, view, now: now)
+      return node.report(for: names[1]).verdicts?["a"]
+    }
+    #expect(reported.firstIndex(of: .down) == WriterNode.longestUnknownTickCount - 1 && reported.last == .down)
+    #expect(writer(after: ["uuu", "uuu", "ddd"], from: nil) == "a")
+  }
 
   @Test func `waits for the first checks, and then goes by the file's order`() {
     #expect(writer(after: ["?uu", "uuu"], from: nil) == nil)

@@ -27,8 +27,10 @@ package struct WriterChoice {
       guard !votes.contains(where: { $0.values.contains(.unknown) }) else { return nil }
       return best(above: 0).map { ($0, "it is the pool's first choice") }
     }
-    let against: Int = votes.count { $0[writer] != .up && $0[writer] != .unknown }
-    guard 2 * against > votes.count, let next: Server = best(above: support(of: writer)) else { return nil }
+    // A voter that reaches no server says nothing about this one. A voter that has just started soon will, so it counts.
+    let judges: [[String: WriterVerdict]] = votes.filter { $0.values.contains { $0 == .up || $0 == .unknown } }
+    let against: Int = judges.count { $0[writer] != .up && $0[writer] != .unknown }
+    guard 2 * against > judges.count, let next: Server = best(above: support(of: writer)) else { return nil }
     guard let former: Server = servers.first(where: { $0.address == writer }) else {
       return (next, "\(writer) has left the pool")
     }

@@ -14,6 +14,8 @@ package struct WriterNode: Sendable {
   package static let freshFor: TimeSpan = .seconds(1)
   /// Voters with opposite views change the writer at most this often.
   package static let settlingTime: TimeSpan = .seconds(1)
+  /// After 5 s without a verdict, a server counts as down here. The check may lack its password or library for good.
+  package static let longestUnknownTickCount: Int = 20
 
   /// The member's surroundings at the moment of an event.
   package struct View: Sendable {
@@ -73,6 +75,8 @@ package struct WriterNode: Sendable {
   private var changedAt: Instant?
   private var request: WriterReport.Request?
   private var verdicts: [String: WriterVerdict]?
+  /// By server without a verdict: the ticks since it has none, up to `longestUnknownTickCount`.
+  private var unknownTickCounts: [String: Int] = [:]
   /// The last report of each member, this one included.
   private var heard: [NodeName: Heard] = [:]
   /// By member: the end of any lease that this voter may have granted.
@@ -95,7 +99,7 @@ package struct WriterNode: Sendable {
     var effects: [Effect] = []
     let (before, wasGranting): (WriterReport, Bool) = (report(for: me), isGranting)
     var isDue: Bool = false
-    verdicts = view.servers?.reduce(into: [:]) { $0[$1.address] = $1.verdict }
+    if case .tick = event { judge(view.servers, ticks: 1) } else { judge(view.servers, ticks: 0) }
     switch event {
     case .tick: isDue = true
     case .viewChanged: break
@@ -147,6 +151,17 @@ package struct WriterNode: Sendable {
 
   private var isGranting: Bool {
     record != nil && storedTerm == record?.term && (formerPromises.isEmpty || fault == .noWait)
+  }
+
+  private mutating func judge(_ servers: [WriterChoice.Server]?, ticks: Int) {
+    let before: [String: Int] = exchange(&unknownTickCounts, with: [:])
+    verdicts = servers == nil ? nil : [:]
+    for server in servers ?? [] {
+      let count: Int? =
+        server.verdict == .unknown ? min(before[server.address, default: 0] + ticks, Self.longestUnknownTickCount) : nil
+      unknownTickCounts[server.address] = count
+      verdicts?[server.address] = count == Self.longestUnknownTickCount ? .down : server.verdict
+    }
   }
 
   private func isFresh(_ member: NodeName, _ now: Instant) -> Bool {

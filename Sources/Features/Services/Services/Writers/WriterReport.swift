@@ -5,7 +5,7 @@ package import Primitives
 /// The choice of a writer. Every member keeps the record with the highest term that it has seen.
 package struct WriterRecord: Hashable, Codable, Sendable {
   package var term: Term
-  /// The server's address as the file writes it, so that a new name is no new writer.
+  /// The server's address as the file writes it, so that a renamed server stays the writer.
   package var server: String
   package var cause: String
   package var unixMilliseconds: Int64

@@ -105,7 +105,7 @@ final class WriterController: AgentPart {
 
   /// A pool that a reload adds gets its record from the other members, because the stored one may be from long ago.
   private func configure(_ plan: SupervisorPlan, isStart: Bool) {
-    let wanted: [PoolConfiguration] = plan.balancer?.pools.filter { $0.balance == .one } ?? []
+    let wanted: [PoolConfiguration] = (plan.balancer?.pools.filter { $0.balance == .one } ?? []) + plan.votedPools
     guard !wanted.isEmpty || !pools.isEmpty else { return }
     let stored: [String: WriterRecord] = isStart ? store.read() : [:]
     state.withLock { state in
