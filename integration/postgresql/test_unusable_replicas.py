@@ -209,4 +209,4 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(system)
     for machine in (closed, other):
         system.shell(machine, "sed -i '/^  db: {kind/s/db:/pg:/' /etc/afloat/afloat.yaml")
         refused = machine.run("afloat", "reload", check=False)
-        assert "service pg replaces db" in refused.stderr and refused.returncode != 0
+        assert "first remove service db on all members" in refused.stderr and refused.returncode != 0
