@@ -177,7 +177,8 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
         with invariant():
             assert system.opened_by(before, members) == []
         assert all(one.wait(5) != 0 for one in (proxied, *streams))
-        system.sql(n3, "select pg_wal_replay_resume()")
+        # The resumed replay may cancel this very statement.
+        system.wait(lambda: system.sql(n3, "select pg_wal_replay_resume(); select pg_is_wal_replay_paused()", check=False) == "f", "replay")
         system.wait(lambda: system.opened_by(system.password(n3), members) == ["n1", "n2", "n3"], "the new password everywhere")
         return done
 
