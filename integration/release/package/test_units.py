@@ -7,10 +7,16 @@ PORT = 7000
 AT_BOOT = "[Install]\nWantedBy=multi-user.target\n"
 UNITS = {
     "scheduler.service": f"[Service]\nExecStart=systemd-socket-activate --listen={PORT} --inetd --accept cat /etc/hostname\n{AT_BOOT}",
-    "work.target": f"[Unit]\nWants=saver.service\n{AT_BOOT}",
+    "work.target": f"[Unit]\nWants=saver.service volume.service srv-data.mount srv-data-wal.mount\n{AT_BOOT}",
     # Like MariaDB's unit, this one forbids systemd to kill it.
     "saver.service": "[Unit]\nPartOf=work.target\n[Service]\nExecStart=bash /root/saver\n"
                      "KillMode=mixed\nSendSIGKILL=no\nTimeoutStopSec=5\n",
+    # At a shutdown, systemd would stop these three only after the agent.
+    "srv-data.mount": "[Unit]\nPartOf=work.target\n[Mount]\nWhat=tmpfs\nType=tmpfs\nWhere=/srv/data\n",
+    "srv-data-wal.mount": "[Unit]\nPartOf=work.target\n[Mount]\nWhat=tmpfs\nType=tmpfs\nWhere=/srv/data/wal\n",
+    "volume.service": "[Unit]\nPartOf=work.target\nDefaultDependencies=no\nConflicts=shutdown.target\n"
+                      "Before=srv-data.mount shutdown.target\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=true\n"
+                      "ExecStop=bash -c 'mountpoint -q /srv/data || echo released $$EPOCHREALTIME >> /root/log'\n",
 }
 # It needs longer than demote_timeout to save its data, or never ends.
 SAVER = """trap 'test -e /root/deaf || { sleep 1.5; echo saved $EPOCHREALTIME >> /root/log; exit; }' TERM
@@ -53,7 +59,7 @@ def served(machines, client, other_than=None):
 
 
 def times(machine, word):
-    """The times at which the target's service has started, or saved its data."""
+    """The times at which the target's service has started, or saved its data, or the volume was released with no file system on it."""
     log = machine.path("/root/log")
     return [float(line.split()[1]) for line in log.read_text().splitlines() if line.startswith(word)] if log.exists() else []
 
@@ -106,6 +112,15 @@ def test_it_runs_on_one_machine_which_clients_reach(machines):
     assert served(three, client) is last, "the machine that came back took the unit"
     with invariant():
         assert starts_by_hand(third) == [False, False] and times(third, "started") == starts
+
+    standby_of(last, three)
+    assert last.run("mountpoint", "-q", "/srv/data/wal", check=False).returncode == 0
+    rebooted = last
+    rebooted.reboot()
+    last = served(three, client, other_than=rebooted)
+    assert_saved_first(rebooted, last)
+    with invariant():
+        assert any(times(rebooted, "started")[-1] < time < times(last, "started")[-1] for time in times(rebooted, "released"))
 
     for machine in three:
         machine.path("/root/deaf").touch()

@@ -15,24 +15,25 @@ private let term = Term("17.n2")!
 
   /// Units whose name begins with `deaf` end by SIGKILL only, `masked` ones are masked, `failing` ones fail.
   /// The stop of an `early` one waits a minute for the agent's. Another stop runs during the first 12 listings of the jobs.
+  /// A unit has the further properties in its file `.more`. One with a file `.busy` stays active after a forced stop.
   private static let systemctl = """
     cd "${0%/*}"; command=$1; shift; unit=$1
     case $command in
       show) shift 2; for unit; do
           file=disabled; load=loaded; case $unit in masked*) load=masked;; enabled*) file=enabled;; esac
           [ -e $unit ] || echo inactive > $unit
-          find $unit.job -mmin -1 -printf 'Job=7\\n' 2> /dev/null
+          find $unit.job -mmin -1 -printf 'Job=7\\n' 2> /dev/null; cat $unit.more 2> /dev/null
           printf 'Type=simple\\nLoadState=%s\\nActiveState=%s\\nUnitFileState=%s\\n\\n' $load $(cat $unit) $file; done;;
       start) echo "start $unit" >> log; case $unit in failing*) echo "Job for $unit failed." >&2; echo failed > $unit; exit 1;; esac
         echo active > $unit;;
-      stop) echo "stop $unit" >> log
+      stop) echo "stop $unit" >> log; if [ -e $unit.busy ]; then exec rm -f $unit.job; fi
         case $* in deaf*) exec sleep 600;; slow*) sleep 0.5;; *ignore-dependencies) ;; early*) exec touch $unit.job;; esac
         echo inactive > $unit;;
       list-jobs) echo >> listings; count=$(wc -l < listings)
         printf '4 backup.service start running\\n5 afloat.service stop  running\\n7 early.mount    stop  waiting\\n'
         if [ $count -le 12 ]; then echo '6 app.service    stop  running'; fi
         if [ $count -eq 12 ]; then echo 'app.service has stopped' >> log; fi;;
-      kill) echo "kill $2" >> log; echo failed > $2;;
+      kill) echo "kill $2" >> log; [ -e $2.busy ] || echo failed > $2;;
     esac
     """
 
@@ -91,6 +92,33 @@ private let term = Term("17.n2")!
     let result = hooks.run(.demote, context)
     #expect(result.outcome == .done && result.killed.isEmpty)
     #expect(log() == ["start early.mount", "stop early.mount", "app.service has stopped", "stop early.mount"])
+  }
+
+  /// The stops of a target's units wait for the agent's end. The volume lies below both file systems.
+  private func stopTargetAtShutdown(isBusy: Bool) throws -> HookResult {
+    let hooks = try hooks("app.target")
+    _ = hooks.run(.promote(term), HookContext())
+    try set("app.target.more", "ConsistsOf=data.mount data-wal.mount a-volume.service\n")
+    for (unit, later) in ["a-volume.service": "data.mount", "data.mount": "data-wal.mount", "data-wal.mount": ""] {
+      try set(unit, "active")
+      try set("\(unit).job", "")
+      try set("\(unit).more", "Before=umount.target \(later)\n")
+    }
+    if isBusy { try set("data.mount.busy", "") }
+    var context = HookContext(isPlanned: true)
+    context.isPatient = true
+    return hooks.run(.demote, context)
+  }
+
+  @Test func `of a target keep systemd's order when the agent forces their stops`() throws {
+    #expect(try stopTargetAtShutdown(isBusy: false).outcome == .done)
+    #expect(log().suffix(3) == ["stop data-wal.mount", "stop data.mount", "stop a-volume.service"])
+  }
+
+  @Test func `have not stopped while a file system of their target stays mounted`() throws {
+    let result = try stopTargetAtShutdown(isBusy: true)
+    #expect(result.outcome == .retry && result.reason.hasPrefix("data.mount cannot be stopped"))
+    #expect(!log().contains { $0.hasSuffix("a-volume.service") })
   }
 
   @Test func `that end by themselves, or run without being asked, are told`() throws {

@@ -109,18 +109,24 @@ package final class UnitHooks: ServiceHooks {
 
   /// Waits for the unit and for those that stop with it. Returns the ones that missed the deadline or their own timeout.
   private func stop(_ unit: String, until deadline: Instant, isPatient: Bool) throws(UnitFailure) -> [String] {
-    let before: [UnitState] = try systemd.stopGroup(of: unit, within: service.timeout).filter(\.isRunning)
+    let group: [UnitState] = try systemd.stopGroup(of: unit, within: service.timeout)
+    let before: [UnitState] = group.filter(\.isRunning)
+    // After a failed unmount, a unit is active and has no job.
+    let required: Set<String> = UnitState.dependentMounts(in: group).union([unit])
+    var forced: Set<String> = []
     let options: [String] = isPatient ? ["--no-block"] : []
     try? systemd.run(["stop", unit] + options, until: max(deadline, Clock.monotonic + Self.leastShare))
     var (pollCount, progressAt): (Int, Instant) = (0, Clock.monotonic)
     while true {
       let states: [UnitState] = try systemd.look(at: Set(before.map(\.name) + [unit]).sorted(), within: service.timeout)
-      let busy: [UnitState] = states.filter { $0.name == unit ? $0.isRunning : $0.isStopping }
-      if !busy.contains(where: \.isStopping) || Clock.monotonic >= deadline {
+      let busy: [UnitState] = states.filter { required.union(forced).contains($0.name) ? $0.isRunning : $0.isStopping }
+      // Nothing below a file system that is still mounted may be stopped or killed.
+      let refusing: [UnitState] = busy.filter { forced.contains($0.name) && !$0.isStopping }
+      if !refusing.isEmpty || !busy.contains(where: \.isStopping) || Clock.monotonic >= deadline {
         let timedOut: [UnitState] = states.filter { state in
           state.hasTimedOut && !state.isRunning && before.contains { $0.name == state.name }
         }
-        return (busy + timedOut).map(\.name)
+        return ((refusing.isEmpty ? busy : refusing) + timedOut).map(\.name)
       }
       // At a shutdown, systemd stops file systems and sockets after the agent, so the two would wait for each other.
       if !isPatient || busy.contains(where: { $0.activity == "deactivating" })
@@ -129,8 +135,9 @@ package final class UnitHooks: ServiceHooks {
         progressAt = Clock.monotonic
       } else if Clock.monotonic >= progressAt + Self.deadlockTimeout {
         let waiting: [String] = busy.filter(\.isStopping).map(\.name)
-        // A unit's dependents come after it in the group.
-        let next: String = before.map(\.name).last(where: waiting.contains) ?? unit
+        // A forced stop ignores systemd's order, so the agent keeps it.
+        let next: String = busy.first { $0.isStopping && !$0.precedes.contains(where: waiting.contains) }?.name ?? waiting[0]
+        forced.insert(next)
         try? systemd.run(["stop", next, "--no-block", "--job-mode=ignore-dependencies"], until: deadline)
         progressAt = Clock.monotonic
       }

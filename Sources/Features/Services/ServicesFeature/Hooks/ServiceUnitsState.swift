@@ -29,6 +29,8 @@ package struct UnitState: Equatable, Sendable {
   /// systemd passes its stop on to these units, and its start to those.
   var stopped: [String]
   var started: [String]
+  /// systemd starts it before these units, and stops it after them.
+  var precedes: [String]
 
   fileprivate static let stopProperties: [Substring] = [
     "ConsistsOf", "BoundBy", "RequiredBy", "RequisiteOf", "PropagatesStopTo",
@@ -81,8 +83,15 @@ package struct UnitState: Equatable, Sendable {
         hasJob: !value("Job").isEmpty, hasTimedOut: value("Result") == "timeout",
         hasTasks: Int(value("TasksCurrent")) ?? 0 > 0, isGuarded: value("DropInPaths").contains(UnitGuard.dropIn),
         stopsWhenUnneeded: value("StopWhenUnneeded") == "yes", stopped: names(stopProperties),
-        started: names(startProperties))
+        started: names(startProperties), precedes: names(["Before"]))
     }
+  }
+
+  /// The file systems among `group` to which systemd passes the stop of its first unit on.
+  static func dependentMounts(in group: [UnitState]) -> Set<String> {
+    var reached: Set<String> = Set(group.prefix(1).map(\.name))
+    for state in group where reached.contains(state.name) { reached.formUnion(state.stopped) }
+    return reached.filter { $0.hasSuffix(".mount") }
   }
 
   /// systemctl quotes a name with a backslash, as a shell would need it.
@@ -101,6 +110,7 @@ struct Systemd: Sendable {
   private static let maximumRelatedCount: Int = 256
   private static let properties: String =
     "LoadState,ActiveState,UnitFileState,Type,Restart,MainPID,Job,Result,TasksCurrent,DropInPaths,StopWhenUnneeded,"
+    + "Before,"
     + (UnitState.stopProperties + UnitState.startProperties).joined(separator: ",")
 
   /// Throws with what systemctl printed, unless it ends with 0.
