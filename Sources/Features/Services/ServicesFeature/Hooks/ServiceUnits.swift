@@ -136,7 +136,8 @@ package final class UnitHooks: ServiceHooks {
       } else if Clock.monotonic >= progressAt + Self.deadlockTimeout {
         let waiting: [String] = busy.filter(\.isStopping).map(\.name)
         // A forced stop ignores systemd's order, so the agent keeps it.
-        let next: String = busy.first { $0.isStopping && !$0.precedes.contains(where: waiting.contains) }?.name ?? waiting[0]
+        let next: String =
+          busy.first { $0.isStopping && !$0.precedes.contains(where: waiting.contains) }?.name ?? waiting[0]
         forced.insert(next)
         try? systemd.run(["stop", next, "--no-block", "--job-mode=ignore-dependencies"], until: deadline)
         progressAt = Clock.monotonic
