@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lab import invariant, wait_until
+from lab.signals import pause
 from support.proxy.tls_site import Site
 from support.writers.site import writer_of
 
@@ -56,11 +57,12 @@ def test_three_voters_keep_one_writer(stage):
     assert [reached(one) for one in kept] == [hosts["a"].name] * 3
 
     # A stopped balancer cannot confirm the change, and must forward nothing when it continues.
-    os.kill(balancer := n3.balancer, signal.SIGSTOP)
+    pause(balancer := n3.balancer)
     kept[2].sendall(b"SET late 1\r\n")
     moved = n1.afloat("move", "db", "b")
     assert "the writer of db moved from a to b" in moved.stdout, moved
     assert reached(connect(n1)) == hosts["b"].name
+    assert hosts["a"].run("redis-cli", "exists", "late").stdout.strip() == "0", "the balancer has stopped too late"
     os.kill(balancer, signal.SIGCONT)
     with invariant():
         assert [reached(one) for one in kept] == [None] * 3
