@@ -29,7 +29,7 @@ struct Removal: Sendable {
 
   func isComplete(at node: ServiceNode) -> Bool {
     // No leader is known, so nothing was started here.
-    guard node.managedRecord != nil, !node.faults.contains(.endsAlone) else { return true }
+    guard node.voter.managedRecord != nil, !node.faults.contains(.endsAlone) else { return true }
     // A standby does not wait for its first `demote`, because the program may be gone.
     let mayRun: Bool = node.mayBePrimary && (!node.setup.stopsWithLease || node.copy.mayRun)
     return hasMajority(at: node) && (!mayRun || isLastLeader(node))

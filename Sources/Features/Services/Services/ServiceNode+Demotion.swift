@@ -27,7 +27,7 @@ extension ServiceNode {
   /// Before the first start a primary is the operator's own, and so is one with unrelated data.
   /// Other members reach a possible primary only under its lease, even in a pause.
   package var mayBePrimary: Bool {
-    guard hasDatabase, let record: ServiceRecord = managedRecord else { return false }
+    guard hasDatabase, let record: ServiceRecord = voter.managedRecord else { return false }
     let isUnrelated: Bool = copy.report?.history.map { $0.identity != record.history.identity } ?? false
     return !isUnrelated && copy.wasPrimary ?? (record.leader == me)
   }

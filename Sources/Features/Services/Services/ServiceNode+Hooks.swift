@@ -14,8 +14,6 @@ package struct LocalCopy: Hashable, Sendable {
   var mayRun = true
   /// The database was last seen as a primary, or told to become one. One that does not respond may only hang. Nil at first.
   var wasPrimary: Bool?
-  /// See `ServiceNode.managedRecord`.
-  var hasOutlivedRemoval: Bool = false
   /// The node that it was told to follow. Nil after a start: a database may follow anybody then.
   var source: NodeName?
   /// Since when it has received nothing from there: it may have left the leader's history.

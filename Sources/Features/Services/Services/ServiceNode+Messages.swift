@@ -113,7 +113,6 @@ extension ServiceNode {
 
   private mutating func retire(upTo stamp: Stamp) {
     let before = voter
-    if voter.accepted.map({ $0.stamp <= stamp }) ?? false { copy.hasOutlivedRemoval = false }
     voter.retire(upTo: stamp)
     guard voter != before else { return }
     chosen = nil

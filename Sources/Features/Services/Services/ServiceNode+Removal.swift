@@ -16,17 +16,13 @@ extension ServiceNode {
     return leader
   }
 
-  /// The record also counts after a removal that was taken back, because the service has never left this node.
-  var managedRecord: ServiceRecord? { copy.hasOutlivedRemoval ? voter.accepted?.record : voter.record }
-
   mutating func setRemoving(_ isRemoving: Bool, _ now: Instant) {
     guard isRemoving != self.isRemoving else { return }
     removal = isRemoving ? Removal(askAt: now) : nil
     if isRemoving { return }
     // The leader may have ended on the strength of this node's vote. Its next message shows that it has not.
     if hasLease, case .leading(let leadership) = phase, leadership.isChosen { return }
-    copy.hasOutlivedRemoval = managedRecord != nil
-    voter.noteRemoval()
+    voter.noteRemoval(isTakenBack: true)
     effects.append(.persist(voter))
   }
 

@@ -97,6 +97,8 @@ package struct RecordVoter: Hashable, Codable, Sendable {
   package private(set) var accepted: StampedRecord?
   /// The service left this voter's configuration after this term, and no leader has written here since.
   package private(set) var removedAfter: Term?
+  /// That removal was taken back before the service had ended here.
+  private var hasOutlivedRemoval: Bool?
 
   package init(promised: Term? = nil, accepted: StampedRecord? = nil) {
     self.promised = promised
@@ -109,16 +111,21 @@ package struct RecordVoter: Hashable, Codable, Sendable {
     return removedAfter.map(record.hasRetired) ?? true ? record : nil
   }
 
+  /// The record by which this node still fences and demotes its database.
+  var managedRecord: ServiceRecord? { hasOutlivedRemoval == true ? accepted?.record : record }
+
   /// The vote for retiring the record. The promise stays, so terms never restart.
-  package mutating func noteRemoval() {
+  package mutating func noteRemoval(isTakenBack: Bool = false) {
+    hasOutlivedRemoval = isTakenBack && managedRecord != nil ? true : nil
     guard let term = accepted?.stamp.term else { return }
     removedAfter = max(promised ?? term, term)
   }
 
   /// A majority has retired the record with this stamp, and all earlier ones.
   mutating func retire(upTo stamp: Stamp) {
-    guard let accepted, accepted.stamp <= stamp, record != nil else { return }
-    removedAfter = stamp.term
+    guard let accepted, accepted.stamp <= stamp else { return }
+    hasOutlivedRemoval = nil
+    if record != nil { removedAfter = stamp.term }
   }
 
   /// From now on nothing of an older term counts here. False: a newer one was sealed already.
@@ -133,7 +140,7 @@ package struct RecordVoter: Hashable, Codable, Sendable {
     if let promised, written.stamp.term < promised { return false }
     if let accepted, written.stamp < accepted.stamp { return false }
     promised = written.stamp.term
-    (accepted, removedAfter) = (written, nil)
+    (accepted, removedAfter, hasOutlivedRemoval) = (written, nil, nil)
     return true
   }
 

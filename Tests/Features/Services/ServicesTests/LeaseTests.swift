@@ -245,8 +245,10 @@ extension Stage {
     for isRemoving in [true, false, true] { stage.tell(.removing(isRemoving)) }
     #expect(!stage.node.hasEnded)
     stage.tell(.removing(false))
+    var next = Stage("n1", setup, voter: stage.node.voter)
     stage.pass(seconds: 10)
-    #expect(stage.hook == .demote)
+    next.pass(seconds: 10)
+    #expect(stage.hook == .demote && next.hook == .demote, "also after another restart")
   }
 
   @Test func `is remembered as removed by a replica that adds it again`() {
