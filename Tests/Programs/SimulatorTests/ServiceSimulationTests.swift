@@ -31,7 +31,7 @@ import Testing
     ("skips-comparison", 686), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 393),
     ("relaxes-early", 1379), ("counts-unfinished-copies", 52), ("forgets-promises", 5447),
     ("keeps-removed-records", 1), ("overwrites-own-writes", 6), ("reconnects-uncompared", 13), ("ends-pause-early", 3),
-    ("ignores-paused-voters", 7), ("outlives-lease", 15), ("ends-alone", 41), ("ends-deposed", 49),
+    ("ignores-paused-voters", 7), ("outlives-lease", 15),
     ("trusts-rebooted-leader", 163), ("trusts-recovered-record", 4), ("continues-alone", 3),
   ]
 
@@ -69,13 +69,30 @@ import Testing
   }
 
   @Test(arguments: [
-    ("starts-beside", 3), ("starts-unregistered", 26), ("starts-unasked", 3), ("ends-alone", 2),
-    ("votes-after-removal", 130),
+    ("starts-beside", 3), ("starts-unregistered", 26),
   ]) func `show a planted fault`(
     name: String, seed: UInt64
   ) {
     var setup = ServiceSimulationSetup(seed: seed)
     setup.faults = ServiceFaults.all.first { $0.name == name }?.fault ?? []
     #expect(UnitSimulation.run(setup).violation != nil)
+  }
+}
+
+@Suite struct `Removals in a simulated cluster` {
+  /// The search ends at the first violation. Only every fourth history of a database removes it member by member.
+  @Test(arguments: [
+    ("ends-alone", true), ("ends-deposed", true), ("ends-alone", false), ("starts-unasked", false),
+    ("votes-after-removal", false),
+  ])
+  func `show a planted fault`(name: String, hasData: Bool) throws {
+    let fault = try #require(ServiceFaults.all.first { $0.name == name }?.fault)
+    let isFound = (UInt64(1)...2_000).contains { seed in
+      var setup = ServiceSimulationSetup(seed: seed)
+      setup.faults = fault
+      return hasData
+        ? seed % 4 == 1 && ServiceSimulation.run(setup).violation != nil : UnitSimulation.run(setup).violation != nil
+    }
+    #expect(isFound)
   }
 }

@@ -14,12 +14,19 @@ struct Removal: Sendable {
   /// The responses to the question before were a majority.
   private var hadMajority: Bool = false
 
-  init(askAt: Instant) { self.askAt = askAt }
+  /// The last message from the record's leader, or the start of the removal.
+  var leaderHeardAt: Instant
+  /// The leader has been silent for so long that it is not just restarting.
+  private var isLeaderGone: Bool = false
+
+  init(askAt: Instant) { (self.askAt, leaderHeardAt) = (askAt, askAt) }
 
   /// The state after another question.
   func askingAgain(at node: ServiceNode, _ now: Instant) -> Removal {
     var next: Removal = Removal(askAt: now + node.setup.retry * Self.retriesPerQuestion)
     (next.hasAsked, next.hadMajority) = (true, hasMajority(at: node))
+    next.leaderHeardAt = leaderHeardAt
+    next.isLeaderGone = now >= leaderHeardAt + max(node.setup.startGracePeriod, node.setup.every * 3)
     return next
   }
 
@@ -32,7 +39,13 @@ struct Removal: Sendable {
     guard node.voter.managedRecord != nil, !node.faults.contains(.endsAlone) else { return true }
     // A standby does not wait for its first `demote`, because the program may be gone.
     let mayRun: Bool = node.mayBePrimary && (!node.setup.stopsWithLease || node.copy.mayRun)
-    return hasMajority(at: node) && (!mayRun || isLastLeader(node))
+    return hasMajority(at: node) && !servesLeader(node) && (!mayRun || isLastLeader(node))
+  }
+
+  /// A leader that still has the service needs this node's vote after a stall.
+  private func servesLeader(_ node: ServiceNode) -> Bool {
+    guard let leader: NodeName = node.voter.record?.leader, leader != node.me else { return false }
+    return !isLeaderGone && !votes.keys.contains(leader) && !node.membersWithout.contains(leader)
   }
 
   /// A former leader may not have heard of its successor yet. It has to be demoted before it ends.

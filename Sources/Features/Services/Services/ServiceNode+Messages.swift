@@ -46,6 +46,7 @@ extension ServiceNode {
   }
 
   mutating func handle(_ message: ServiceMessage, from node: NodeName, _ now: Instant) {
+    if isRemoving, node == voter.record?.leader { removal?.leaderHeardAt = now }
     switch message {
     case .seal(let term):
       guard term.node == node else { return }

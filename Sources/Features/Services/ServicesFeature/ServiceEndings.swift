@@ -88,8 +88,8 @@ final class ServiceEndings: AgentPart, ClusterReading {
     sources.conditions += roster.lists.ending.map {
       Condition(
         .serviceEnding, .service($0.name),
-        "\(plan.node) has removed service \($0.name), and keeps its lease and its blocked ports until a majority of the "
-          + "voters has removed it too")
+        "\(plan.node) has removed service \($0.name), and keeps its lease and its blocked ports until the leader and a "
+          + "majority of the voters have removed it too")
     }
   }
 }

@@ -236,7 +236,20 @@ extension Stage {
     var stage = Stage("n2", withoutData, voter: voter)
     stage.end(.retry)
     stage.tell(.removing(true))
-    stage.tell(.message(.removed(old.stamp), from: node("n3")))
+    stage.tell(.message(.removed(old.stamp), from: node("n1")))
+    #expect(stage.node.hasEnded)
+  }
+
+  @Test(arguments: [true, false]) func `stays on a replica while its living leader has it`(isLeaderAlive: Bool) {
+    var stage = replica()
+    stage.tell(.removing(true))
+    for _ in 0..<12 {
+      stage.wait(.seconds(1))
+      if isLeaderAlive { stage.tell(.message(.chosen(old), from: node("n1"))) }
+      stage.tell(.message(.removed(old.stamp), from: node("n3")))
+    }
+    #expect(stage.node.hasEnded == !isLeaderAlive)
+    stage.tell(.message(.removed(old.stamp), from: node("n1")))
     #expect(stage.node.hasEnded)
   }
 
