@@ -57,6 +57,8 @@ extension ServiceCoordinator {
       $0.name != plan.node && $0.state != .dead && $0.configurationDigest == reload.configuration.digest
     }
     if !isCatchingUp { risks += RenamedServices.risks(from: roster.lists.all, to: reload.configuration.services) }
+    risks += reload.before.services.filter { old in !reload.configuration.services.contains { $0.name == old.name } }
+      .compactMap(risk(ofRemoving:))
     for old in reload.before.services where old.hasCopies {
       guard let vip: String = old.vip, reload.configuration.vips.contains(where: { $0.name == vip }),
         !reload.configuration.services.contains(where: { $0.vip == vip })
@@ -79,6 +81,20 @@ extension ServiceCoordinator {
       risks += found.map { Risk($0.kind, "service \(service.name): \($0.cause)", remedy: $0.remedy) }
     }
     return risks
+  }
+
+  /// Only the registered leader may go on without a fence, and a pause demotes no other node.
+  private func risk(ofRemoving service: ServiceConfiguration) -> Risk? {
+    let running: [NodeName: ServiceView] = reportedViews(of: service.name).filter { $1.role == .leader }
+    guard intents.pauses[service.name] != nil,
+      let other: NodeName = running.filter({ $1.leader != nil && $1.leader != $0 }).keys.min()
+    else { return nil }
+    return Risk(
+      .serviceBroken,
+      "the paused service \(service.name) runs on \(other), which is not its leader, so its ports would stay blocked there",
+      remedy: service.hasCopies
+        ? "first stop it there, or run afloat resume \(service.name) --from \(other) --accept-loss"
+        : "first run afloat resume \(service.name), and then afloat move \(service.name) \(other)")
   }
 
   private func losses(without member: NodeName, afterDrain: Bool) -> [Risk] {
