@@ -34,6 +34,8 @@ package struct Ballot: Hashable, Comparable, Codable, Sendable {
   }
 
   package static let none = Ballot()
+  /// Recoveries begin at this era since release 0.4.0. So a service's record that names no era is older than all of them.
+  package static var firstRecordedEra: UInt32 { 1 << 16 }
 
   @inlinable package static func < (left: Ballot, right: Ballot) -> Bool {
     if left.era != right.era { return left.era < right.era }
@@ -107,8 +109,6 @@ package struct VoterStanding: Hashable, Codable, Sendable {
   /// The longest lease that the node may grant, or may have granted in an earlier life.
   package var longest: TimeSpan
   package var accepted: AcceptedDocument
-  /// The document stems from a recovery that is unfinished.
-  package var isRecovering: Bool = false
 
   package init(folder: UInt64, longest: TimeSpan, accepted: AcceptedDocument) {
     self.folder = folder

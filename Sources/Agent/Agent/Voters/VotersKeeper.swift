@@ -187,9 +187,7 @@ package final class VotersKeeper: @unchecked Sendable {
   private func tellElector() {
     let state = store.state
     guard let accepted = state.acceptor.accepted else { return }
-    var standing: VoterStanding = VoterStanding(folder: state.folder, longest: state.longestLease, accepted: accepted)
-    standing.isRecovering = state.recovered != nil
-    around.adopt(standing)
+    around.adopt(VoterStanding(folder: state.folder, longest: state.longestLease, accepted: accepted))
   }
 
   /// A recovery stays unfinished while the disk refuses its end.
@@ -200,9 +198,7 @@ package final class VotersKeeper: @unchecked Sendable {
     {
       era = max(era, accepted.ballot.era)
     }
-    guard era > store.state.finishedEra ?? 0 else { return }
-    try? store.update { $0.finishedEra = era }
-    tellElector()
+    if era > store.state.finishedEra ?? 0 { try? store.update { $0.finishedEra = era } }
   }
 
   /// From here on this voter may grant leases that are as long. The disk knows it first, for the quiet time of the next life.

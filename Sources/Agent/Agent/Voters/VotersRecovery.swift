@@ -90,7 +90,7 @@ extension VotersStore {
   fileprivate func beginEra(with voters: [Voter]) throws {
     try update { state in
       let era: UInt32 = max(state.acceptor.promised.era, state.finishedEra ?? 0)
-      let ballot = Ballot(era: era &+ 1, counter: 1, proposer: state.folder)
+      let ballot = Ballot(era: max(era &+ 1, Ballot.firstRecordedEra), counter: 1, proposer: state.folder)
       _ = state.acceptor.accept(AcceptedDocument(ballot: ballot, document: VotersDocument(settled: voters)))
     }
   }

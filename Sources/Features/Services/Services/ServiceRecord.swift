@@ -59,8 +59,7 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   }
 
   /// The lost majority may have had later records, with another leader or other synchronous replicas.
-  /// A record of an older release names no era, so only an unfinished recovery counts against it.
-  package func predatesRecovery(of voters: VoterLists) -> Bool { era.map { $0 < voters.era } ?? voters.isRecovering }
+  package func predatesRecovery(of voters: VoterLists) -> Bool { era ?? 0 < voters.era }
 
   /// The leader's disk may be a restored one, and its synchronous replicas could tell.
   package func needsConfirmation(afterBoot boot: String?) -> Bool { acknowledgements > 0 && self.boot != boot }
@@ -158,10 +157,8 @@ package struct VoterLists: Hashable, Sendable {
   /// Voters of the lists whose votes cannot be had: they have lost their disk, or have not been heard.
   package var oldMissing: Int
   package var newMissing: Int
-  /// Grows with each `afloat recover`. A quorum need not overlap one of an earlier era.
+  /// Grows with each `afloat recover`, except those of release 0.3.0. A quorum need not overlap one of an earlier era.
   package var era: UInt32 = 0
-  /// The lost voters have not all been replaced or removed yet.
-  package var isRecovering: Bool = false
 
   package init(old: [NodeName], new: [NodeName], oldMissing: Int = 0, newMissing: Int = 0) {
     self.old = old

@@ -84,7 +84,7 @@ extension ServicesKeeper {
     let (old, new) = (heard(document.old), heard(document.new))
     var lists: VoterLists = VoterLists(
       old: old, new: new, oldMissing: document.old.count - old.count, newMissing: document.new.count - new.count)
-    (lists.era, lists.isRecovering) = (standing.accepted.ballot.era, standing.isRecovering)
+    if standing.accepted.ballot.era >= Ballot.firstRecordedEra { lists.era = standing.accepted.ballot.era }
     return lists
   }
 

@@ -104,11 +104,10 @@ private let marks = "1.n1@0 5.n1@100"
     #expect(verdict(me, copies, era: 1) == .wait(.recovered))
   }
 
-  @Test(arguments: [false, true]) func `by a record without an era is impossible during a recovery`(isRecovering: Bool)
-  {
+  @Test(arguments: [UInt32(0), 1]) func `by a record without an era is impossible after a recovery`(era: UInt32) {
     var voters = VoterLists(all)
-    (voters.era, voters.isRecovering) = (1, isRecovering)
-    #expect(record.predatesRecovery(of: voters) == isRecovering)
+    voters.era = era
+    #expect(record.predatesRecovery(of: voters) == (era > 0))
   }
 
   @Test func `needs one synchronous replica after the leader's reboot`() {
