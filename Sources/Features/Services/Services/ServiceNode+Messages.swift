@@ -97,7 +97,8 @@ extension ServiceNode {
     case .standby(let term, let isReady, let knowsLostWrites, let hasOwnWrites, let hasReplayDelay):
       guard term == ownTerm else { return }
       if case .leading(var leadership) = phase {
-        leadership.note(node, hasReplayDelay: hasReplayDelay == true)
+        // A member that does not tell may be delayed.
+        leadership.note(node, hasReplayDelay: hasReplayDelay ?? true)
         phase = .leading(leadership)
       }
       standbys.note(
@@ -174,7 +175,7 @@ extension ServiceNode {
       let answer = ServiceMessage.standby(
         record.stamp.term, isReady: Successors.isReady(self), knowsLostWrites: isLost ? true : nil,
         hasOwnWrites: evidence.hasOwnWrites ? true : nil,
-        hasReplayDelay: copy.report?.hasReplayDelay == true ? true : nil)
+        hasReplayDelay: copy.report?.hasReplayDelay == true)
       effects.append(.send(answer, to: record.stamp.term.node))
     }
     guard isNew else { return }

@@ -66,6 +66,12 @@ private let marks = "1.n1@0 5.n1@100"
     #expect(stage.node.view == (isStrict ? .promoting : .leading))
   }
 
+  @Test(arguments: [false, nil] as [Bool?]) func `counts only a replica that denies a delay`(hasReplayDelay: Bool?) {
+    var stage = leader(record, alone)
+    stage.tell(.message(.standby(stage.term!, isReady: false, hasReplayDelay: hasReplayDelay), from: node("n3")))
+    #expect(replicas(&stage, alone) == (hasReplayDelay == nil ? [] : ["n2", "n3"]))
+  }
+
   @Test func `forgets an accepted loss if a replica returns first`() {
     var stage = leader(record, connected)
     stage.tell(.continueAlone)
