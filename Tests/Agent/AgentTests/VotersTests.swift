@@ -147,7 +147,7 @@ private final class Room: Sendable {
     }
     try room.start(names[0], in: folders[0])
     let alone = try #require(room.standing(names[0])?.accepted)
-    #expect(alone.ballot.era == 1 && alone.document == VotersDocument(settled: [first.new[0]]))
+    #expect(alone.ballot.era == Ballot.firstRecordedEra && alone.document == VotersDocument(settled: [first.new[0]]))
     #expect(room.voters(on: names[0]).names == [names[0]] && room.voters(on: names[0]).waiting == Array(names[1...]))
     // One old disk comes back all the same, and follows; the other one is new.
     try room.start(names[1], in: folders[1])
