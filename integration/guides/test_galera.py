@@ -3,13 +3,13 @@
 import re
 
 from support.writers.databases import Galera
-from support.writers.site import Site, guide_on
+from support.writers.site import Site, guide_on, start_members
 
 PAGE = "guides/galera.md"
 
 
 def test_the_guide_for_galera(stage):
-    cluster = stage.cluster(cluster={"apply": "yes"})
+    cluster = start_members(stage)
     guide = guide_on(cluster, PAGE)
     n1 = guide.machines["n1"]
     site = Site(cluster, Galera(cluster.lan, guide.block("CREATE USER")))

@@ -1,13 +1,13 @@
 """The guide's pool in front of Debian's Redis and Sentinel, and then a partition and a returning master. The hosts are namespaces."""
 
 from support.writers.databases import Redis
-from support.writers.site import Site, guide_on
+from support.writers.site import Site, guide_on, start_members
 
 PAGE = "guides/redis.md"
 
 
 def test_the_guide_for_redis(stage):
-    cluster = stage.cluster(cluster={"apply": "yes"})
+    cluster = start_members(stage)
     guide = guide_on(cluster, PAGE)
     site = Site(cluster, Redis(cluster.lan))
     guide.paste("balance: one", guide.machines["n1"])

@@ -15,6 +15,7 @@ from typing import Any
 from guides.guide import Guide
 from guides.page import Page
 from lab import Agent, Cluster, Violation, wait_until
+from lab.agent import keygen
 from support import ROOT
 from support.writers.databases import Galera, Redis
 from support.writers.witnesses import POOLED, Client, Wire
@@ -36,6 +37,18 @@ class Console:
 
     def path(self, inside: str) -> Path:
         return Path(self.agent.directory, Path(inside).relative_to("/etc/afloat"))
+
+
+def start_members(stage: Any) -> Cluster:
+    """Three members with a VIP, which accept `afloat apply`."""
+    cluster: Cluster = stage.cluster(cluster={"apply": "yes"}, start=False)
+    key = keygen()
+    for agent in cluster.agents:
+        (file := Path(agent.directory, "apply.key")).write_text(key)
+        file.chmod(0o600)
+    cluster.start().wait_for_holder()
+    cluster.give_time_to_settle()
+    return cluster
 
 
 def guide_on(cluster: Cluster, page: str) -> Guide:
