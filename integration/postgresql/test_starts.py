@@ -82,7 +82,7 @@ def test_only_a_paused_leader_starts_as_a_primary(system):
 def test_a_replica_that_only_started_as_a_primary_is_repaired(system):
     leader = system.wait_until_ok()
     replica = system.others(leader)[0]
-    system.shell(replica, f"systemctl stop afloat {UNIT}; rm {DATA}/standby.signal; systemctl start {UNIT} afloat")
+    system.shell(replica, f"systemctl stop afloat {UNIT}; rm {DATA}/standby.signal; systemctl start {UNIT}; systemctl start afloat")
     system.write(1)
     assert system.wait_until_ok() is leader
 

@@ -16,7 +16,7 @@ enum Successors {
 
   static func couldSucceed(_ other: NodeName, after node: ServiceNode, _ leadership: Leadership, _ now: Instant) -> Bool
   {
-    guard node.standbys.contains(other, now) else { return false }
+    guard node.standbys.contains(other, now), !node.setup.neverLeading.contains(other) else { return false }
     // An unhealthy leader may be the reason why its probes fail.
     if let report = node.copy.report, report.isFit, report.unreachable.contains(other) { return false }
     return node.setup.stopsWithLease

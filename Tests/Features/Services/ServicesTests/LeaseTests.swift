@@ -117,6 +117,15 @@ extension Stage {
     #expect(stage.hook == .rebuild(from: node("n1")) && stage.effects.contains(.standForLease(false)))
   }
 
+  @Test func `is not handed to a replica that has just been barred from leading`() {
+    var (stage, next) = (leader(), setup)
+    stage.tell(.message(.standby(stage.term!, isReady: true), from: node("n2")))
+    next.neverLeading = [node("n2")]
+    stage.node.take(next)
+    stage.tell(.stopping)
+    #expect(!stage.node.isHandingOver)
+  }
+
   @Test func `has longer after its agent's start`() {
     var stage = restarted()
     stage.pass(seconds: 9.9)
