@@ -2,8 +2,9 @@
 
 import re
 
+from guides.consoles import guide_on
 from support.writers.databases import Galera
-from support.writers.site import Site, guide_on, start_members
+from support.writers.site import Site, start_members
 
 PAGE = "guides/galera.md"
 

@@ -1,7 +1,8 @@
 """The guide's pool in front of Debian's Redis and Sentinel, and then a partition and a returning master. The hosts are namespaces."""
 
+from guides.consoles import guide_on
 from support.writers.databases import Redis
-from support.writers.site import Site, guide_on, start_members
+from support.writers.site import Site, start_members
 
 PAGE = "guides/redis.md"
 

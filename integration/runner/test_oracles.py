@@ -11,7 +11,7 @@ ORACLES = {"Violation", "invariant", "assert_sound", "assert_rows", "assert_lead
 # A file, or one function of it.
 EXEMPT = {
     "features/apply/prove_secrets_upgrade.py": "versions: release 0.3.0, for the secrets of test_witness_secrets.py",
-    "features/writers/prove_writers.py": "soak: 100 of the faults in guides/test_galera.py and guides/test_redis.py",
+    "guides/prove_writers.py": "soak: 100 of the faults in guides/test_galera.py and guides/test_redis.py",
     "guides/test_postgresql_upgrade.py": "versions: PostgreSQL 15 to 17",
     "postgresql/prove_agency.py::test_no_write_is_lost": "soak: three rounds of the events in guides/test_agency.py",
     "postgresql/prove_lived_in.py": "soak: 200 random steps",

@@ -12,31 +12,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from guides.guide import Guide
-from guides.page import Page
 from lab import Agent, Cluster, Violation, wait_until
 from lab.agent import keygen
-from support import ROOT
 from support.writers.databases import Galera, Redis
 from support.writers.witnesses import POOLED, Client, Wire
 
 HAPROXY_PORT = 7000
 # Galera applies the former writer's last transactions for a moment after a change.
 CONFLICT_GRACE = 2
-
-
-class Console:
-    """Runs a page's commands beside an agent, which saves the boot of a machine."""
-
-    def __init__(self, agent: Agent) -> None:
-        self.agent, self.name = agent, agent.name
-
-    def run(self, *command: str, stdin: str = "", **options: Any) -> Any:
-        environment = {**os.environ, "AFLOAT_SOCKET": self.agent.socket, "PATH": f"{self.agent.programs}:{os.environ['PATH']}"}
-        return self.agent.host.run(*command, input=stdin, env=environment, **options)
-
-    def path(self, inside: str) -> Path:
-        return Path(self.agent.directory, Path(inside).relative_to("/etc/afloat"))
 
 
 def start_members(stage: Any) -> Cluster:
@@ -49,11 +32,6 @@ def start_members(stage: Any) -> Cluster:
     cluster.start().wait_for_holder()
     cluster.give_time_to_settle()
     return cluster
-
-
-def guide_on(cluster: Cluster, page: str) -> Guide:
-    consoles: dict[str, Any] = {agent.name: Console(agent) for agent in cluster.agents}
-    return Guide(Page(ROOT / "docs" / page), consoles)
 
 
 def writer_of(agents: list[Agent], pool: str) -> str | None:

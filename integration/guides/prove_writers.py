@@ -10,8 +10,9 @@ import statistics
 from pathlib import Path
 from typing import Any
 
+from guides.consoles import guide_on
 from support.writers.databases import Galera, Redis
-from support.writers.site import Site, guide_on
+from support.writers.site import Site
 from support.writers.witnesses import POOLED
 
 FAULTS = ["power_cut", "partition", "drain", "move_vip", "move_writer"]
