@@ -16,7 +16,7 @@ while True:
 CHECKS = {
     "binary": (7, 'send: {hex: "00ff 8001"}, expect: {hex: "ff80"}', "answered in"),
     "empty": (7, 'send: "", expect: ""', "answered in"),
-    "wrong": (7, "send: PING, expect: PONG", "does not contain"),
+    "wrong": (7, "send: PING, expect: PONG", "unexpected response: PING"),
     "mute": (9, 'send: PING, expect: ""', "no response"),
     "sink": (9, "send: PING", "no ICMP error"),
     "closed": (11, "send: PING", "port unreachable"),
