@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Faults and routine work from a seed, on a PostgreSQL cluster with a past, under continuous writes.
 
-Clients run on another host and on every member. No deposed primary may answer them.
+Clients run on another host and on every member. A deposed primary may answer only its own machine, within the grace period.
 After each step no acknowledged write may be gone, the archive must become whole, and the logical consumer must have seen every row
 unless Afloat has reported its slot as lost. After some steps the leader loses its power as soon as `afloat status` says OK.
 """

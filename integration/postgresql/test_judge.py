@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.postgresql.database_judge import RANGE, Read, Write, judge, longest_gap, reads_of_deposed
+from support.postgresql.database_judge import RANGE, Read, Write, judge, longest_gap, longest_overstay, reads_of_deposed
 
 
 def write(number, at, node="n1", timeline=1, result="acknowledged"):
@@ -49,6 +49,11 @@ def test_a_read_of_a_deposed_primary_is_found():
     writes = [*HISTORY, write(RANGE, 10, "n2", 2)]
     early, late, replica, successor = (Read(frozenset(), 0, "n1", at, at + 0.1, line) for at, line in ((10, 1), (11, 1), (11, 0), (11, 2)))
     assert reads_of_deposed(writes, [early, late, replica, successor]) == [late]
+
+
+def test_each_deposed_primary_overstays_from_its_own_first_late_read():
+    late = [Read(frozenset(), 0, f"n{line}", at, at + 0.1, line) for line, at in ((1, 10), (1, 11), (2, 50), (2, 57))]
+    assert [longest_overstay(late[:count]) for count in (0, 3, 4)] == [0, 1, 7]
 
 
 def test_the_gap_counts_from_and_to_the_edges():

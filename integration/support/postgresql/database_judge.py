@@ -113,6 +113,14 @@ def reads_of_deposed(writes: Iterable[Write], reads: Iterable[Read]) -> list[Rea
     return [read for read in reads if 0 < read.timeline < newest[bisect_left(acknowledged, (read.began, 0))]]
 
 
+def longest_overstay(late: Iterable[Read]) -> float:
+    """The longest time from a deposed primary's first late read to its last. A frozen machine's time thus begins when it wakes."""
+    began: dict[tuple[str, int], list[float]] = defaultdict(list)
+    for read in late:
+        began[read.node, read.timeline].append(read.began)
+    return max((max(times) - min(times) for times in began.values()), default=0.0)
+
+
 def _above(writes: Sequence[Write], number: int) -> Sequence[Write]:
     low, high = 0, len(writes)
     while low < high:

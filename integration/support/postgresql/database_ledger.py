@@ -9,11 +9,15 @@ from dataclasses import replace
 from typing import Any
 
 from lab import Violation, wait_until
-from support.postgresql.database_judge import RANGE, Read, Write, judge, reads_of_deposed
+from support.postgresql.database_judge import RANGE, Read, Write, judge, longest_overstay, reads_of_deposed
 from support.postgresql.database_trial import ClientHost
 
 # Writes that are judged again with the next reads, which go back 200 numbers.
 OVERLAP = 500
+# Seconds for which a primary without its lease may answer programs on its own machine: usually, and after its agent has started.
+GRACE_PERIOD, START_GRACE_PERIOD = 2.0, 10.0
+# For a hook that still runs, the shutdown, and an agent's restart.
+MARGIN = 3.0
 
 
 class Ledger:
@@ -22,6 +26,8 @@ class Ledger:
     def __init__(self, host: Any) -> None:
         self._client = ClientHost(host, RANGE)
         self._hosts = 1
+        # The members with a client, by that client's range of numbers.
+        self._members: dict[int, str] = {}
         self._writes: list[Write] = []
         self._reads: list[Read] = []
         self._given_up: tuple[float, float] | None = None
@@ -43,6 +49,7 @@ class Ledger:
     def member_clients(self, hosts: Sequence[Any]) -> Iterator[None]:
         """A client on each of these members writes and reads meanwhile, at the member's own address or else at the VIP."""
         clients = [ClientHost(host, (self._hosts + place) * RANGE, is_member=True) for place, host in enumerate(hosts, 1)]
+        self._members.update({self._hosts + place: host.name for place, host in enumerate(hosts, 1)})
         self._hosts += len(clients)
         try:
             wait_until(lambda: all(client.served_within(2) for client in clients), 30, "a write from each member", every=0.1)
@@ -77,19 +84,28 @@ class Ledger:
         client.writes.clear()
         client.reads.clear()
 
-    def check(self, rows: list[int]) -> None:
+    def check(self, rows: list[int], grace_period: float = GRACE_PERIOD) -> None:
         there = set(rows)
         if self._given_up:
             self._forget(there, *self._given_up)
             self._given_up = None
+        self._excuse_local_reads(grace_period)
         verdict = judge(self._writes, self._reads, rows)
         verdict.lost = sorted({*verdict.lost, *(self.promised - there)})
         verdict.assert_sound()
-        if late := reads_of_deposed(self._writes, self._reads):
-            raise Violation(f"{late[0].node} has answered {len(late)} reads as a primary after its successor had acknowledged a write")
         self.promised.update(write.number for write in self._writes if write.result == "acknowledged")
         self.promised.update(*(read.numbers for read in self._reads))
         self._writes, self._reads = self._writes[-OVERLAP:], []
+
+    def _excuse_local_reads(self, grace_period: float) -> None:
+        """A deposed primary may give stale rows only to a client on its own machine, and only within the grace period."""
+        late = reads_of_deposed(self._writes, self._reads)
+        if remote := [read for read in late if self._members.get((read.above + 1) // RANGE) != read.node]:
+            raise Violation(f"{remote[0].node} has answered {len(remote)} reads of other hosts after its successor's first write")
+        if (seconds := longest_overstay(late)) > grace_period + MARGIN:
+            nodes = " or ".join(sorted({read.node for read in late}))
+            raise Violation(f"{nodes} has answered local reads as a deposed primary for {seconds:.1f} s")
+        self._reads = [read for read in self._reads if read not in late]
 
     def _forget(self, there: set[int], since: float, until: float) -> None:
         back = [write.number for write in self._writes if since < write.began < until and write.number in there]

@@ -13,9 +13,9 @@ from typing import Any
 
 from lab import Machine, wait_until
 from support.postgresql.database_faults import cut_power
-from support.postgresql.database_ledger import Ledger
+from support.postgresql.database_ledger import GRACE_PERIOD, START_GRACE_PERIOD, Ledger
 from support.postgresql.database_lived_in import LivedIn
-from support.postgresql.database_steps import STEPS, Operator
+from support.postgresql.database_steps import AGENT_RESTARTS, STEPS, Operator
 from support.postgresql.database_upkeep import Upkeep
 
 # Share of the steps after which the judge tests an OK by cutting the leader's power.
@@ -59,7 +59,7 @@ class Soak:
             with self.ledger.member_clients([] if step.has_own_primary else [one.host for one in self.system.machines]):
                 choices = step.run(self._operator, before, random)
                 has_cut = cuts and self._cut_at_first_ok(random)
-            self._leader = self._judge(keeps_slot and not has_cut)
+            self._leader = self._judge(keeps_slot and not has_cut, START_GRACE_PERIOD if name in AGENT_RESTARTS else GRACE_PERIOD)
             if cuts and not has_cut:
                 self._cut_at_first_ok(random)
                 self._leader = self._judge(keeps_slot=False)
@@ -84,14 +84,14 @@ class Soak:
         boot()
         return True
 
-    def _judge(self, keeps_slot: bool) -> Machine:
+    def _judge(self, keeps_slot: bool, grace_period: float = GRACE_PERIOD) -> Machine:
         """Returns the leader, once every node says OK."""
         system = self.system
         self.ledger.wait_for_write(RECOVERY_TIMEOUT)
         leader = self._wait_until_calm()
         self.ledger.close_period()
         rows = self.upkeep.rows(leader)
-        self.ledger.check(rows)
+        self.ledger.check(rows, grace_period)
         self.upkeep.check(leader, rows, keeps_slot)
         wait_until(lambda: all(map(system.is_ok, system.machines)), 60, "status OK on every node", every=0.3)
         self.upkeep.check_links()

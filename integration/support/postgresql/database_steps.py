@@ -328,6 +328,8 @@ def _fault(name: str) -> Step:
 
 # The other faults wait for long timeouts.
 QUICK_FAULTS = ("power-cut", "partition", "cable", "database", "agent", "manager", "frozen", "suspended", "promotion", "all-power")
+# These start an agent beside a running primary.
+AGENT_RESTARTS = ("agent", "manager", "restarts", "joint-restart")
 STEPS = {
     **{name: _fault(name) for name in QUICK_FAULTS},
     "restarts": Step(lambda operator, leader, _: operator.fault("restarts", leader), 1),
