@@ -95,7 +95,8 @@ private func withHosts(_ body: @escaping @Sendable (Pair) throws -> Void) throws
       #expect(try !connects(from: family.member, to: family.target, expected: false), "without a lease")
       deadlines.holdLease(slot, until: .distantFuture)
       #expect(try connects(from: family.member, to: family.target, expected: true))
-      #expect(try !connects(from: family.client, to: family.target, expected: false), "the lease alone admits no client")
+      #expect(
+        try !connects(from: family.client, to: family.target, expected: false), "the lease alone admits no client")
       deadlines.holdLease(slot, until: Clock.boot)
       #expect(try !connects(from: family.member, to: family.target, expected: false), "the lease has ended")
       deadlines.setPrimary(false, slot)
