@@ -28,7 +28,7 @@ import Testing
   static let faults: [(name: String, seed: UInt64)] = [
     ("hears-too-few", 32), ("resumes-deposed", 76), ("forgets-records", 13), ("opens-early", 21),
     ("believes-replay", 325), ("overwrites-newer", 2), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
-    ("skips-comparison", 686), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 393),
+    ("skips-comparison", 1164), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 393),
     ("relaxes-early", 1379), ("counts-unfinished-copies", 52), ("forgets-promises", 5447),
     ("keeps-removed-records", 1), ("overwrites-own-writes", 6), ("reconnects-uncompared", 13), ("ends-pause-early", 3),
     ("ignores-paused-voters", 7), ("outlives-lease", 15),
