@@ -12,7 +12,7 @@ from typing import Any
 
 from guides.consoles import guide_on
 from support.writers.databases import Galera, Redis
-from support.writers.site import Site
+from support.writers.site import QUORUM, Site
 from support.writers.witnesses import POOLED
 
 FAULTS = ["power_cut", "partition", "drain", "move_vip", "move_writer"]
@@ -21,7 +21,7 @@ MARGIN = 0.5
 
 
 def start(stage: Any, name: str) -> Site:
-    cluster = stage.cluster(start=False)
+    cluster = stage.cluster(vip_options=QUORUM, start=False)
     guide = guide_on(cluster, f"guides/{name}.md")
     database = Galera(cluster.lan, guide.block("CREATE USER")) if name == "galera" else Redis(cluster.lan)
     for agent in cluster.agents:

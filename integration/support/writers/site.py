@@ -18,13 +18,15 @@ from support.writers.databases import Galera, Redis
 from support.writers.witnesses import POOLED, Client, Wire
 
 HAPROXY_PORT = 7000
+# The lease outlasts a stall of a shared test machine.
+QUORUM = {"quorum": "majority", "lease": "1s"}
 # Galera applies the former writer's last transactions for a moment after a change.
 CONFLICT_GRACE = 2
 
 
 def start_members(stage: Any) -> Cluster:
     """Three members with a VIP, which accept `afloat apply`."""
-    cluster: Cluster = stage.cluster(cluster={"apply": "yes"}, start=False)
+    cluster: Cluster = stage.cluster(cluster={"apply": "yes"}, vip_options=QUORUM, start=False)
     key = keygen()
     for agent in cluster.agents:
         (file := Path(agent.directory, "apply.key")).write_text(key)
@@ -111,7 +113,11 @@ class Site:
     def settle(self) -> None:
         wait_until(self.database.is_whole, 120, "a whole database", every=0.3)
         for agent in self.cluster.agents:
-            wait_until(partial(self._is_well, agent), 90, f"the status OK on {agent.name}", every=0.3)
+            try:
+                wait_until(partial(self._is_well, agent), 60, f"the status OK on {agent.name}", every=0.3)
+            except AssertionError as error:
+                error.add_note(agent.afloat("status").stdout)
+                raise
         self._await_writes()
 
     def _is_well(self, agent: Agent) -> bool:
@@ -149,9 +155,8 @@ class Site:
             # The outage outlasts the orphaned sockets, and Galera's wait for a missing node.
             time.sleep(8 if isinstance(self.database, Galera) else 2)
             self._recover(episode, agent, is_gone=True)
-            self.lan.restore(agent.host)
+            # The switch's port forwards again with its carrier.
             agent.host.bring_up_network()
-            self.lan.restore(agent.host)
             self.database.boot(agent.host)
             agent.start()
             if haproxy:
