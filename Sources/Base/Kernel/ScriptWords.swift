@@ -8,7 +8,7 @@ enum ScriptWords {
   /// The next word that is no option, number or assignment names a program.
   private static let launchers: [Substring] =
     shells
-    + "; ! exec start if then else do env nohup timeout nice ionice setsid sudo python perl ruby php node".split(
+    + "; ! exec start if then else do env nohup timeout nice ionice setsid flock sudo python perl ruby php node".split(
       separator: " ")
 
   static func isImported(_ text: String) -> Bool { text.hasPrefix("#!/bin/sh\n# Written by afloat import.\n") }
@@ -35,20 +35,38 @@ enum ScriptWords {
 
   private static func programs(in words: [String]) -> [String] {
     var (found, isProgram, searchPath): ([String], Bool, String) = ([], true, ProgramEnvironment.searchPath)
-    for word in words where !word.hasPrefix("-") {
+    var awaitsValue: Bool = false
+    for word in words {
+      if word.hasPrefix("-") {
+        awaitsValue = isProgram && (awaitsValue || takesWord(word))
+        continue
+      }
+      let awaitsLock: Bool = awaitsValue && name(of: found.last ?? "") == "flock"
+      if word.first?.isNumber == true, isProgram {
+        awaitsValue = awaitsLock
+        continue
+      }
+      if exchange(&awaitsValue, with: false), awaitsLock || !word.hasPrefix("/") { continue }
       if isProgram, word.hasPrefix("/") {
         found.append(word)
       } else if isProgram {
         if word.hasPrefix("PATH=") { searchPath = String(word.dropFirst("PATH=".count)) }
         // A quoted value is a word of its own, and no program.
         let isAssignment: Bool = word.utf8.dropLast().contains(UInt8(ascii: "="))
-        if isAssignment || word.first?.isNumber == true { continue }
+        if isAssignment { continue }
         let paths: [String] = word.hasPrefix(".") ? [] : searchPath.split(separator: ":").map { "\($0)/\(word)" }
         found += paths.filter { $0.hasPrefix("/") && Files.isExecutable($0) }.prefix(1)
       }
       isProgram = (isProgram || word == ";") && launchers.contains(name(of: word))
+      // Its first operand is the lock.
+      awaitsValue = isProgram && name(of: word) == "flock"
     }
     return found
+  }
+
+  /// As in `bash -euo pipefail`, `python3 -W ignore` and `timeout -s KILL`.
+  private static func takesWord(_ option: String) -> Bool {
+    ["-W", "-X", "-s", "--signal"].contains(option) || !option.hasPrefix("--") && option.hasSuffix("o")
   }
 
   /// Without its directory and its version, as in python3.11.

@@ -63,6 +63,15 @@ struct ProgramOwnershipTests {
     #expect(try exposure(after: "chmod 777 hook", of: ["/bin/sh", "-c", "test -e D/hook"]) == nil)
   }
 
+  @Test(
+    "is exposed behind the values of a launcher",
+    arguments: ["/bin/bash -euo pipefail", "/usr/bin/timeout -s KILL 2", "/usr/bin/flock -w 1 /run/lock/x"])
+  func launched(_ launcher: String) throws {
+    let words = launcher.split(separator: " ").map(String.init)
+    #expect(try exposure(after: "chmod 777 hook", of: words + ["D/hook"]) != nil)
+    #expect(try exposure(after: "chmod 777 hook", of: words + ["/bin/cat", "D/hook"]) == nil)
+  }
+
   @Test("belongs to the one user who controls it", .enabled(if: Privileges.isRoot)) func owned() throws {
     let file = try exposure(after: "chown 4711 hook; chmod 775 hook")
     #expect(file == ProgramExposure(cause: "D/hook belongs to user 4711 (chown root D/hook)", owner: "user 4711"))
