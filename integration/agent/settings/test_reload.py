@@ -153,8 +153,10 @@ def test_a_port_that_another_program_has_is_refused(pool):
 
 def test_a_file_with_errors_is_refused_with_all_of_them(pool):
     pool.agent.write(pool.text().replace("http: /", "htp: /").replace("pool: app", "pool: ap"))
+    os.chmod(pool.agent.configuration, 0o644)
     done = pool.agent.afloat("reload")
     assert done.returncode == 2
+    assert os.stat(pool.agent.configuration).st_mode & 0o777 == 0o640
     assert done.stderr.count("afloat.yaml:") >= 2 and "the running configuration is kept" in done.stderr
     warnings = pool.agent.query("status")["warnings"]
     assert any("refused" in warning and "the previous one stays in effect" in warning for warning in warnings), warnings

@@ -63,7 +63,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   @discardableResult
   func keep(_ file: FileContents, evenIfSame: Bool = false) -> String? {
     fileInForce = file
-    for message in ConfigurationPrivacy(file: options.configurationFile).enforce() { logger.notice("\(message)") }
+    keepFilePrivate()
     do {
       try EarlierDefaults(stateDirectory: directories.state).note(file.bytes, hasThem: !plan.earlierDefaults.isEmpty)
       try ExemptPrograms(stateDirectory: directories.state).note(plan.programEnvironment.exempt)
@@ -76,6 +76,10 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
       events.record("warning", subject: plan.node.text, cause: words, level: .warning)
       return words
     }
+  }
+
+  private func keepFilePrivate() {
+    for message in ConfigurationPrivacy(file: options.configurationFile).enforce() { logger.notice("\(message)") }
   }
 
   // MARK: Reload
@@ -128,6 +132,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   }
 
   func noteRefusal(_ refusal: Refusal) {
+    keepFilePrivate()
     // The lines quote the file, which a reader of the status and the events may not see.
     let words = refusal.body.error + (refusal.body.lines == nil ? "" : " (see afloat check)")
     let time = APITime(unixNanoseconds: Clock.unixNanoseconds)
