@@ -54,9 +54,4 @@ extension Configuration {
         + "(give each site its own servers, or let one cluster span the sites)"
     }
   }
-
-  /// The writers of its pools need a majority. A pair goes by the holder of its first VIP instead.
-  package var hasWritersByMajority: Bool {
-    (cluster?.voterNames.count ?? 0) > 2 && pools.contains { $0.balance == .one }
-  }
 }

@@ -40,10 +40,9 @@ extension Verdict {
     }
   }
 
-  /// Some VIPs and pools do, and all services.
+  /// Some VIPs and all services do.
   private var needsMajority: Bool {
     !sources.configuration.services.isEmpty || sources.configuration.vips.contains { $0.servers == .leaseHolder }
-      || sources.configuration.hasWritersByMajority
   }
 
   /// How many voters may fail before there is no majority; nil where nothing needs one.
