@@ -57,7 +57,7 @@ enum Optimized {
         .unsafeFlags(
           ["-Onone", "-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"],
           .when(configuration: .release))
-      ]
+      ] + Optimized.byFunction.settings
     }
   }
 }
