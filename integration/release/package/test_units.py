@@ -141,6 +141,9 @@ def test_it_runs_on_one_machine_which_clients_reach(machines):
     assert starts_by_hand(last) == [False, False]
     last.run("dpkg", "--remove", "afloat")
     assert starts_by_hand(last) == [True, True]
+    # A second copy keeps the service from ending on its member.
+    standby.path("/root/deaf").unlink()
+    standby.run("systemctl", "stop", "scheduler", "work.target", "saver")
     for machine in leader, standby:
         file = machine.path("/etc/afloat/afloat.yaml")
         file.write_text(file.read_text().split("services:")[0])
