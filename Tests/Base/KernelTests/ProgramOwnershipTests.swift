@@ -1,4 +1,4 @@
-// Who can change a program: by its own mode and owner, its directories, its links, and the programs that it starts.
+// A program is exposed by its own mode and owner, its directories, its links, and the programs that it starts.
 
 import Kernel
 import Primitives

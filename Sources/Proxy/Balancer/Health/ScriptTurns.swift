@@ -17,7 +17,7 @@ struct ScriptTurns {
     guard first < waiting.count else { return nil }
     defer {
       first += 1
-      // What was taken is dropped in large parts, not one by one.
+      // The queue drops its taken entries in batches, because each removal shifts the rest.
       if first >= 64 && first * 2 >= waiting.count {
         waiting.removeFirst(first)
         first = 0
