@@ -70,6 +70,7 @@ extension DataCopy {
     try checkRoom(forRewindFrom: peer.connect())
 
     var earlier = openSegments(before: fork)
+    try setOperatorsDirectoriesAside()
     setLogsAside()
     try enter(.torn)
     try runRewind(from: peer, isDry: false)

@@ -1,5 +1,5 @@
 // A rewind and a new copy bring the leader's data directory. The node's own settings, certificates, logs and top-level files outlast
-// both, and so do its links and sockets. They wait outside the data directory meanwhile.
+// both, and so do its directories, links and sockets. They wait outside the data directory meanwhile.
 
 internal import Glibc
 internal import Kernel
@@ -30,13 +30,16 @@ extension DataCopy {
     "logrotate", "promote", "recovery.conf", "recovery.signal", "standby.signal",
   ]
 
-  /// Sets the operator's readable files at the top level aside. Directories stay, because extensions keep their data in them.
+  private static func isOperators(_ name: String) -> Bool {
+    !isPostgreSQLs(name) && !triggerFiles.contains(name) && !statePrefixes.contains(where: name.hasPrefix)
+  }
+
+  /// Sets the operator's readable files at the top level aside.
   func setOperatorsFilesAside() throws(HookEnd) {
     let files: [(name: String, status: stat)] = Files.entries(of: cluster.data).compactMap { name in
       let path: String = "\(cluster.data)/\(name)"
-      guard !Self.isPostgreSQLs(name), !Self.triggerFiles.contains(name),
-        !Self.statePrefixes.contains(where: name.hasPrefix), let status: stat = Files.status(of: path),
-        status.st_mode & S_IFMT == S_IFREG, access(path, R_OK) == 0
+      guard Self.isOperators(name), let status: stat = Files.status(of: path), status.st_mode & S_IFMT == S_IFREG,
+        access(path, R_OK) == 0
       else { return nil }
       return (name, status)
     }
@@ -46,6 +49,34 @@ extension DataCopy {
     if bytes > 0 { try checkRoom([(aside, bytes)], for: "keeping your files from \(cluster.data)") }
     // After an interrupted rewind, the files here are the leader's.
     if cluster.state.phase != .torn { try setAside(files.map(\.name)) }
+  }
+
+  /// Sets the top-level directories aside that are neither PostgreSQL's nor its logs.
+  func setOperatorsDirectoriesAside() throws(HookEnd) {
+    guard cluster.state.phase != .torn else { return }
+    let others: [String] = ["lost+found", "pg_stat_tmp", logDirectory].compactMap(\.self) + attachments
+    for name in Files.entries(of: cluster.data) where Self.isOperators(name) && !others.contains(name) {
+      guard !Files.entries(of: "\(cluster.data)/\(name)").isEmpty else { continue }
+      try Files.makeOwnDirectory(aside)
+      try checkRoom(toMove: name, into: aside, for: "keeping your directory \(cluster.data)/\(name)")
+      try setAside([name])
+    }
+  }
+
+  private func checkRoom(toMove name: String, into parent: String, times factor: UInt64 = 1, for purpose: String)
+    throws(HookEnd)
+  {
+    guard Files.status(of: cluster.data)?.st_dev != Files.status(of: parent)?.st_dev else { return }
+    let used: Substring = try cluster.runOnFiles("du", ["-sb", "\(cluster.data)/\(name)"]).prefix(while: \.isNumber)
+    try checkRoom([(parent, factor * (UInt64(used) ?? 0))], for: purpose)
+  }
+
+  /// Keeps something of the operator's that cannot stay in the data directory. Afloat never deletes it.
+  private func displace(_ path: String, named name: String, because reason: String) throws(HookEnd) {
+    let kept: String = "\(cluster.store)/displaced/\(Clock.unixNanoseconds / 1_000_000)/\(name)"
+    try Files.makeOwnDirectory(Files.parent(of: kept))
+    try moveAcrossDisks(path, to: kept)
+    cluster.session.notify("moved \(cluster.data)/\(name) to \(kept), because \(reason)")
   }
 
   /// The data directory, the WAL directory and the tablespaces.
@@ -77,6 +108,8 @@ extension DataCopy {
       case S_IFDIR:
         if rmdir(path) != 0 { throw .notHere(Files.refusal(of: path)) }
       case S_IFREG where Self.isPostgreSQLs(name) && access(path, R_OK) == 0: try keepCopy(of: path, as: path)
+      case S_IFREG where Self.isOperators(name):
+        try displace(path, named: name, because: "PostgreSQL's user may not read or write it")
       // `pg_rewind` fetches a missing file whole, or would have removed it.
       case S_IFREG: unlink(path)
       case _ where !Self.isPostgreSQLs(name): others.append(name)
@@ -99,12 +132,24 @@ extension DataCopy {
   /// Does nothing while the data is being replaced.
   func putBackOwnFiles() throws(HookEnd) {
     guard cluster.state.phase != .torn, !isSwapping, cluster.hasData else { return }
-    for entry in Files.entries(of: aside) {
-      guard let name: [UInt8] = Hexadecimal.bytes(entry.lowercased()) else { continue }
-      let path: String = "\(cluster.data)/\(String(decoding: name, as: UTF8.self))"
+    // A directory sorts before the files that belong into it.
+    for entry in Files.entries(of: aside).sorted() {
+      guard let bytes: [UInt8] = Hexadecimal.bytes(entry.lowercased()) else { continue }
+      let name: String = String(decoding: bytes, as: UTF8.self)
+      let (path, kept): (String, String) = ("\(cluster.data)/\(name)", "\(aside)/\(entry)")
+      // An extension may keep its data in a directory, so the leader's one counts.
+      if (Files.status(of: kept)?.st_mode ?? 0) & S_IFMT == S_IFDIR, Files.status(of: path) != nil {
+        let isSame: Bool = (try? cluster.runOnFiles("diff", ["-rq", "--no-dereference", "--", kept, path])) != nil
+        if isSame {
+          try cluster.remove([kept])
+        } else {
+          try displace(kept, named: name, because: "the leader's differs")
+        }
+        continue
+      }
       try Files.makeOwnDirectory(Files.parent(of: path))
       try cluster.remove([path])
-      try moveAcrossDisks("\(aside)/\(entry)", to: path)
+      try moveAcrossDisks(kept, to: path)
     }
   }
 
@@ -126,11 +171,13 @@ extension DataCopy {
     for changed in [other, path] { try? Files.synchronizeDirectory(of: changed) }
   }
 
+  private var logDirectory: String? {
+    cluster.settings.isOn("logging_collector") ? pathBelowData(cluster.settings["log_directory"] ?? "log") : nil
+  }
+
   /// The logs tell why a former leader failed. The server must be stopped.
   func setLogsAside() {
-    guard cluster.settings.isOn("logging_collector"),
-      let name = pathBelowData(cluster.settings["log_directory"] ?? "log"), !name.contains("/"),
-      !Self.isPostgreSQLs(name),
+    guard let name: String = logDirectory, !name.contains("/"), !Self.isPostgreSQLs(name),
       !Files.entries(of: "\(cluster.data)/\(name)").isEmpty
     else { return }
     let parent = "\(cluster.store)/logs"
@@ -139,11 +186,8 @@ extension DataCopy {
       try Files.makeOwnDirectory(parent)
       try cluster.remove(
         Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
-      if Files.status(of: cluster.data)?.st_dev != Files.status(of: parent)?.st_dev {
-        // On another disk they may take a quarter of the free space.
-        let used = try cluster.runOnFiles("du", ["-sb", "\(cluster.data)/\(name)"]).prefix(while: \.isNumber)
-        try checkRoom([(parent, 4 * (UInt64(used) ?? 0))], for: "saving them")
-      }
+      // On another disk they may take a quarter of the free space.
+      try checkRoom(toMove: name, into: parent, times: 4, for: "saving them")
       try cluster.runOnFiles("mv", ["--no-target-directory", "--", "\(cluster.data)/\(name)", kept])
       cluster.session.notify("moved PostgreSQL's old log files to \(kept)")
     } catch {

@@ -138,6 +138,7 @@ struct DataCopy {
     try setOperatorsFilesAside()
     // An odd directory would keep the old data from being removed.
     _ = try prepareOddFiles()
+    try setOperatorsDirectoriesAside()
     setLogsAside()
     try cluster.write(swapMark, "\(leader)\n")
   }
