@@ -36,10 +36,15 @@ final class UnitGuard: AgentPart {
 
   init(_ context: FeatureContext, roster: ServiceRoster) { (self.context, self.roster) = (context, roster) }
 
-  func start(_ agent: any RunningAgent) { updateIfDue(context.cluster == nil ? [] : roster.lists.all) }
+  /// A witness runs no service, so its units of the same names are its own.
+  private var guardedServices: [ServiceConfiguration] {
+    context.cluster?.plan.cluster.isVoter == true ? roster.lists.all : []
+  }
+
+  func start(_ agent: any RunningAgent) { updateIfDue(guardedServices) }
 
   func step(_ step: inout ClusterStep) {
-    let services: [ServiceConfiguration] = roster.lists.all
+    let services: [ServiceConfiguration] = guardedServices
     for service in services where service.kind == .unit {
       mark(of: service).setPaused(step.intents.pauses[service.name] != nil)
     }
