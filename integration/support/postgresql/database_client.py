@@ -33,7 +33,6 @@ MEMBER_PAUSE = 0.2
 CONNECT_PATIENCE = 0.2
 # A SYN that nobody answers is replaced after so long; the kernel would repeat it after a second.
 SYN_PATIENCE = 0.03
-TRIES = 5
 # A server that has accepted a write keeps a backend for it, so a writer asks anew at growing intervals only.
 PATIENCE = 0.1
 LONGEST_PATIENCE = 5.0
@@ -95,21 +94,28 @@ class Client:
         return None
 
     async def connect_to(self, address: str) -> Any:
-        """A new connection, or None. A try that hangs is joined by others, so a busy server has more time than a silent one takes."""
+        """A new connection, or None. A try that hangs is joined by others, so a busy server has more time than a silent one takes.
+
+        A try keeps its place in the server's queue. Otherwise abandoned tries could fill that queue for good.
+        """
         tries: set[asyncio.Task[Any]] = set()
+        deadline = time.monotonic() + GIVE_UP
         try:
-            for _ in range(TRIES):
+            while time.monotonic() < deadline:
                 tries.add(asyncio.create_task(self.connect_once(address)))
-                done, _ = await asyncio.wait(tries, timeout=CONNECT_PATIENCE, return_when=asyncio.FIRST_COMPLETED)
-                if done:
-                    first, *rest = [one.result() for one in done if one.result()] or [None]
-                    for connection in rest:
-                        connection.close()
+                done, tries = await asyncio.wait(tries, timeout=CONNECT_PATIENCE, return_when=asyncio.FIRST_COMPLETED)
+                first, *rest = [one.result() for one in done if one.result()] or [None]
+                for connection in rest:
+                    connection.close()
+                if first or not tries:
                     return first
+                if done:
+                    await asyncio.sleep(self.pause)
             return None
         finally:
             for one in tries:
-                one.cancel()
+                if not one.cancel() and one.result():
+                    one.result().close()
 
     async def connect_once(self, address: str) -> Any:
         connection = None
