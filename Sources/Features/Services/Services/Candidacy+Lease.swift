@@ -21,7 +21,11 @@ extension Candidacy {
     let unheard: [NodeName] = setup.databases.filter { copies[$0] == nil }
     if chosen == nil, !unheard.isEmpty, !faults.contains(.startsUnasked) {
       if isFirst { return .wait(.members(unheard)) }
-      if let removers: [NodeName] = undecidedRemoval(setup.voters) { return .wait(.removal(removers)) }
+      // Other voters may have removed the service since their votes.
+      let isLeaderUnheard: Bool = record.map { unheard.contains($0.leader) } ?? false
+      if !removers.isEmpty, isLeaderUnheard || undecidedRemoval(setup.voters) != nil {
+        return .wait(.removal(removers))
+      }
     }
     guard own.isFit else {
       let other = setup.databases.first { $0 != me && copies[$0]?.isFit ?? false }
@@ -29,15 +33,17 @@ extension Candidacy {
     }
     var next: ServiceRecord = ServiceRecord(
       leader: me, term: term, history: .withoutData(), copies: [me], acknowledgements: 0, secret: setup.secret)
-    next.firstTerm = isFirst ? term : record?.firstTerm
+    next.firstTerm = isFirst || !removers.isEmpty ? term : record?.firstTerm
     return .promote(next)
   }
 
   /// A node on which the service may still run. One that answers knows better than the clock.
   private func earlier(_ record: ServiceRecord?, _ me: NodeName, _ setup: ServiceSetup, isTimeOver: Bool) -> NodeName? {
     if let running = copies.keys.sorted().first(where: { $0 != me && copies[$0]?.mayRun ?? false }) { return running }
-    guard let leader = record?.leader, leader != me, copies[leader] == nil, !isTimeOver else { return nil }
-    return leader
+    guard let leader = record?.leader, leader != me, copies[leader] == nil else { return nil }
+    // A leader that votes reports as soon as its `demote` has succeeded.
+    let isStopping: Bool = votes.keys.contains(leader) && setup.databases.contains(leader)
+    return isStopping || !isTimeOver ? leader : nil
   }
 }
 

@@ -52,6 +52,14 @@ package enum Shortage: Hashable, Sendable {
     }
   }
 
+  /// A report that is still to come could end it. A candidate takes its own report only once.
+  var awaitsReports: Bool {
+    switch self {
+    case .votes, .unfit: false
+    default: true
+    }
+  }
+
   package var words: String {
     func list(_ nodes: [NodeName]) -> String { nodes.map(\.text).joined(separator: ", ") }
     return switch self {

@@ -65,12 +65,20 @@ struct Removal: Sendable {
   }
 
   /// A node that has removed the service still helps its present leader to go on, as after a stall.
-  /// - Parameter record: the proposed one, or nil for a seal.
-  static func mayVote(_ node: ServiceNode, for leader: NodeName, record: ServiceRecord? = nil) -> Bool {
+  /// - Parameter written: the proposed record, or nil for a seal.
+  static func mayVote(_ node: ServiceNode, for leader: NodeName, written: StampedRecord? = nil) -> Bool {
     guard node.unfencedLeader == nil else { return false }
-    guard node.isRemoving, !node.faults.contains(.votesAfterRemoval) else { return true }
+    if node.faults.contains(.votesAfterRemoval) { return true }
+    guard node.isRemoving else { return written.map { !overlooksRemoval($0, at: node) } ?? true }
     guard let present: ServiceRecord = node.voter.record, present.leader == leader else { return false }
-    return record.map { $0.term == present.term } ?? true
+    return written.map { $0.record.term == present.term } ?? true
+  }
+
+  /// The service may have ended on its last leader by this node's vote, and still run there. A candidate that knew of the vote has
+  /// ruled that out, and begins with a new first term.
+  private static func overlooksRemoval(_ written: StampedRecord, at node: ServiceNode) -> Bool {
+    guard node.setup.stopsWithLease, written.stamp == Stamp(written.record.term) else { return false }
+    return node.voter.removedAfter.map { !written.record.hasRetired($0) } ?? false
   }
 
   /// A node's vote against new leaders includes itself. Once a majority votes no more, a lease would only put off its demotion.

@@ -20,6 +20,8 @@ extension ServiceNode {
         tell(.retired(stamp))
       }
     case .leading(let leadership):
+      // A voter that has added the service again wants to be asked first.
+      if setup.stopsWithLease, !leadership.isChosen, !leadership.isPromoted, now >= standsUntil { return stand(now) }
       if let proposal = leadership.proposal {
         tell(.write(proposal))
       } else {
@@ -53,7 +55,7 @@ extension ServiceNode {
       membersWithout.remove(node)
       sealed(term, now)
     case .write(let record):
-      if Removal.mayVote(self, for: node, record: record.record) { wrote(record, from: node, now) }
+      if Removal.mayVote(self, for: node, written: record) { wrote(record, from: node, now) }
     case .removing(let isNew): answerRemoval(of: node, isNew: isNew, now)
     case .removed(let stamp): removal?.votes[node] = .some(stamp)
     case .chosen(let record, let running): learned(record, running: running, now)

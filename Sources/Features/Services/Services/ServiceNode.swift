@@ -223,7 +223,7 @@ package struct ServiceNode: Sendable {
         standsUntil = max(standsUntil, now + setup.retry)
       }
       let isOwnRunning: Bool = candidacy.copies[me] == nil && copy.running != nil
-      if shortage != .votes, awaited.isHookRunning(setup, isOwnRunning: isOwnRunning, now) {
+      if shortage.awaitsReports, awaited.isHookRunning(setup, isOwnRunning: isOwnRunning, now) {
         standsUntil = max(standsUntil, now + setup.patience / 2)
       }
       if now >= standsUntil { handOn(to: nil, now) }

@@ -171,6 +171,19 @@ extension Stage {
     #expect(stage.node.view == .promoting)
   }
 
+  @Test func `does not wait for it if its own database cannot lead`() {
+    var stage = replica()
+    let unfit = CopyReport(role: .follower, isFit: false, reason: "locked")
+    stage.tell(.leaseGained)
+    stage.look(unfit)
+    stage.answer("n3", record: old, nil)
+    for _ in 0..<55 where stage.node.view == .standing {
+      stage.pass(seconds: 0.1, unfit)
+      stage.answer("n3", record: old, nil)
+    }
+    #expect(stage.node.view == .following)
+  }
+
   @Test func `gives up once the hooks' limits are over`() {
     #expect(candidate(afterSeconds: 48).node.view == .following)
   }

@@ -70,6 +70,50 @@ import Testing
     #expect(stage.node.voter.accepted?.record.leader == node("n2"))
   }
 
+  /// A candidate that knows of the last leader from one other voter.
+  private func successor(removedAfter: Term? = nil) -> Stage {
+    var stage = candidate()
+    stage.answer("n3", record: last, nil)
+    stage.look(Self.idle)
+    stage.answer("n3", record: last, Self.idle)
+    stage.tell(.message(.sealed(stage.term!, record: last, removedAfter: removedAfter), from: node("n3")))
+    return stage
+  }
+
+  @Test func `waits beyond that time for a leader that votes, but cannot stop`() {
+    var stage = successor()
+    stage.answer("n1", record: last, nil)
+    stage.wait(.seconds(7))
+    #expect(stage.node.shortage == .ending(node("n1")))
+  }
+
+  @Test func `starts after a removal only if the last leader has reported`() {
+    var stage = successor(removedAfter: term("5.n1"))
+    stage.wait(.seconds(7))
+    #expect(stage.node.shortage == .removal([node("n3")]))
+    stage.answer("n1", record: last, Self.idle)
+    #expect(stage.node.voter.accepted?.record.firstTerm == stage.term)
+  }
+
+  @Test(arguments: [false, true])
+  func `gets a returning voter's vote only from a candidate that knew of the removal`(knows: Bool) {
+    var voter = RecordVoter(promised: last.stamp.term, accepted: last)
+    voter.noteRemoval()
+    var stage = Stage("n3", self.stage().node.setup, voter: voter)
+    var record = last.record
+    (record.leader, record.term, record.firstTerm) = (node("n2"), term("6.n2"), knows ? term("6.n2") : nil)
+    stage.tell(.message(.write(StampedRecord(Stamp(record.term), record)), from: node("n2")))
+    #expect(stage.effects.contains(.send(.written(Stamp(record.term)), to: node("n2"))) == knows)
+  }
+
+  @Test func `asks the voters again if its record is not chosen`() {
+    var stage = successor()
+    stage.answer("n1", record: last, Self.idle)
+    let first = stage.term!
+    stage.wait(.seconds(6))
+    #expect(stage.node.view == .standing && stage.term! > first)
+  }
+
   @Test func `ends with the lease, whatever is being done to it`() {
     var stage = leader()
     stage.wait(.seconds(2))

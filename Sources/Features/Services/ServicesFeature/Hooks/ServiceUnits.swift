@@ -82,7 +82,7 @@ package final class UnitHooks: ServiceHooks {
   /// may depend on that: a file system on the programs that use it. A patient stop leaves the timeouts to systemd.
   private func demote(isPatient: Bool) -> HookResult {
     let deadline = Clock.monotonic + (isPatient ? ServiceConfiguration.longestStop : service.demoteTimeout)
-    var (killed, left): ([String], [String]) = ([], [])
+    var killed: [String] = []
     var result: HookResult = HookResult(.done)
     do throws(UnitFailure) {
       for (index, unit) in service.units.reversed().enumerated() {
@@ -90,10 +90,10 @@ package final class UnitHooks: ServiceHooks {
         let share = max(Self.leastShare, (deadline - now) / Int64(isPatient ? 1 : service.units.count - index))
         let late: [String] = try stop(unit, until: now + share, isPatient: isPatient)
         killed += late
-        left += try kill(late)
-      }
-      if !left.isEmpty {
-        throw UnitFailure(reason: "\(left.joined(separator: ", ")) cannot be stopped, not even by SIGKILL")
+        let left: [String] = try kill(late)
+        if !left.isEmpty {
+          throw UnitFailure(reason: "\(left.joined(separator: ", ")) cannot be stopped, not even by SIGKILL")
+        }
       }
       mark.clear()
       if !killed.isEmpty {
