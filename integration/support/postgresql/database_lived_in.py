@@ -178,7 +178,7 @@ class LivedIn(Afloat):
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     done = machine.run("afloat", *command, check=False, timeout=10)
                     parts.append(done.stdout + done.stderr)
-            for log in Path(machine.host.directory).glob("disk/changes/var/log/postgresql/*.log"):
+            for log in filter(Path.is_file, Path(machine.host.directory).glob("disk/changes/var/log/postgresql/*.log")):
                 parts += _without_repeats(log.read_text(errors="replace").splitlines())[-LOG_LINES:]
         return "\n".join(parts)
 
