@@ -2,6 +2,8 @@
 
 import subprocess
 import time
+from pathlib import Path
+from typing import Any
 
 from lab import wait_until
 from support.postgresql.database_operator import Operated
@@ -15,7 +17,7 @@ SLOW(fsync) SLOW(fdatasync) SLOW(syncfs)
 """
 
 
-def test_failovers_and_a_move_on_slow_disks(stage, tmp_path):
+def test_failovers_and_a_move_on_slow_disks(stage: Any, tmp_path: Path) -> None:
     library = tmp_path / "slow.so"
     subprocess.run(["gcc", "-shared", "-fPIC", "-x", "c", "-o", library, "-"], input=SLOW_FLUSHES, text=True, check=True)
     system = Operated(stage)
