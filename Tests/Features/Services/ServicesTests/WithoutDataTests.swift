@@ -90,9 +90,21 @@ import Testing
   @Test func `starts after a removal only if the last leader has reported`() {
     var stage = successor(removedAfter: term("5.n1"))
     stage.wait(.seconds(7))
-    #expect(stage.node.shortage == .removal([node("n3")]))
+    #expect(stage.node.view == .standing && stage.node.voter.accepted == nil)
     stage.answer("n1", record: last, Self.idle)
     #expect(stage.node.voter.accepted?.record.firstTerm == stage.term)
+  }
+
+  @Test func `waits for the last leader even if too few voters are known to have removed it`() {
+    let names = (1...5).map { node("n\($0)") }
+    var setup = ServiceSetup(voters: VoterLists(names), databases: names)
+    setup.stopsWithLease = true
+    var candidacy = Candidacy(term("6.n2"))
+    for name in names.dropFirst() {
+      candidacy.add(vote: last, of: name, removedAfter: name == node("n5") ? term("5.n1") : nil)
+      candidacy.add(Self.idle, of: name)
+    }
+    #expect(candidacy.verdictByLease(node("n2"), setup, isTimeOver: true) == .wait(.removal([node("n5")])))
   }
 
   @Test(arguments: [false, true])
