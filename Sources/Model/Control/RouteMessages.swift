@@ -168,6 +168,20 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   package var conditions: [String] { match.words + exception.words.map { "not \($0)" } }
 }
 
+extension ListenerConfiguration {
+  /// Whether the route is an access rule although it only redirects, or responds without 4xx. It names the admitted clients
+  /// under `not`, or an earlier route serves them the same requests.
+  package func divertsStrangers(_ route: RouteConfiguration) -> Bool {
+    guard !route.protects, !route.servesContent else { return false }
+    if route.exception.testsSource || route.exception.clientCertificate != nil { return true }
+    return routes.prefix(while: { $0.name != route.name }).contains { earlier in
+      var anyClient: RouteConfiguration.Match = earlier.match
+      (anyClient.sources, anyClient.sourceFiles, anyClient.clientCertificate) = ([], [], nil)
+      return earlier.servesContent && anyClient != earlier.match && anyClient == route.match
+    }
+  }
+}
+
 extension RouteConfiguration.Match {
   /// All that has to hold, an entry each. They are kept, hashed, on disks: what is added stands here only where it is used.
   fileprivate var words: [String] {

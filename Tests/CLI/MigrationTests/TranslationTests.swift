@@ -156,6 +156,17 @@ import Testing
     #expect(try !translate(site(rules)).yaml.contains("pool: web"))
   }
 
+  @Test(
+    "a route before a redirect of strangers is marked as intended",
+    arguments: ["unless { src 192.0.2.0/24 }", "if { path_beg /admin } !{ src 192.0.2.0/24 }", "if { path /old }"])
+  func beforeRedirect(_ condition: String) throws {
+    let (yaml, _) = try translate(
+      "frontend f\nmode http\nbind :80\nuse_backend css if { path_end .css }\ndefault_backend app\n"
+        + "backend css\nmode http\nserver s 192.0.2.22:80\n"
+        + "backend app\nmode http\nhttp-request redirect location /in \(condition)\nserver s 192.0.2.21:80")
+    #expect(yaml.contains("exempt: yes") == condition.contains("src"), "\(yaml)")
+  }
+
   @Test("a long list is split over routes") func longList() throws {
     // Afloat's lists have no dotted masks, so this one is copied.
     let list = (1...300).map { "2001:db8::\($0)\n" }.joined() + "192.0.2.0/255.255.255.0"

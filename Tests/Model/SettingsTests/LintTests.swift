@@ -381,6 +381,23 @@ import Testing
     #expect(try file(open + ", exempt: yes", rule).warnings == [])
   }
 
+  @Test(
+    "a redirect or a fixed page for strangers is an access rule, and one for everybody is none",
+    arguments: ["redirect: {to: /sign-in, status: 302}", "respond: {status: 200, body: closed}"],
+    ["path_prefix: /admin", "host: a.example"])
+  func diversion(_ action: String, _ place: String) throws {
+    let (open, office) = ("match: {path_regex: '[.]css$'}, pool: app", "source: 192.0.2.0/24")
+    let (rule, everybody) = ("match: {\(place), not: {\(office)}}, \(action)", "match: {\(place)}, \(action)")
+    let listed = "match: {\(place), \(office)}, pool: app"
+    expectOne(try file(open, rule), "bypass the later access rule web/1", isVoid: true)
+    expectOne(try file(open, listed, everybody), "bypass the later access rule web/2", isVoid: true)
+    expectOne(try file("match: {\(place)}, pool: app", rule), "never reached", isVoid: true)
+    expectOne(try file("match: {path: /a/*, not: {\(office)}}, \(action)"), "literal *", isVoid: true)
+    #expect(try file(open + ", exempt: yes", rule).warnings == [])
+    #expect(try file(rule, open).warnings == [] && file(listed, everybody, open).warnings == [])
+    #expect(try file(open, everybody).warnings == [])
+  }
+
   @Test func aRouteWithinAProtectedPathMayHaveForgottenItsPassword() throws {
     let rule = "match: {path_prefix: /admin}, \(Self.basic)"
     expectOne(try file("match: {path: /admin/export}, pool: app, compress: no", rule), "bypass", isVoid: true)

@@ -16,13 +16,24 @@ struct RouteTable {
       match.and(other).map { Route(match: $0, action: action, comment: comment) }
     }
 
-    /// Whether `afloat check` may take this route for a way around a later one. It compares only hosts, paths and methods.
-    func bypasses(_ later: Route) -> Bool {
-      guard action["auth"] == nil, action["pool"] ?? action["split"] != nil else { return false }
-      let refuses: Bool = (400..<500).contains(later.action["respond"]?.mapping?["status"]?.integer ?? 0)
+    private var servesContent: Bool { action["pool"] ?? action["split"] != nil }
+
+    /// Whether `afloat check` may take this route for an access rule. A redirect or a fixed response can be one too, for the
+    /// clients that its exception or an earlier route leaves over.
+    func mayProtect(after earlier: ArraySlice<Route>) -> Bool {
+      func namesClients(_ criteria: [Criterion]) -> Bool {
+        criteria.contains { $0.subject == .source || $0.subject == .certificate }
+      }
+      if action["auth"] != nil { return true }
+      guard !servesContent, match != Match() else { return false }
+      return (400..<500).contains(action["respond"]?.mapping?["status"]?.integer ?? 0) || namesClients(match.excluded)
+        || earlier.contains { $0.servesContent && namesClients($0.match.required) }
+    }
+
+    /// Whether `afloat check` may take this route for a way around a later rule. It compares only hosts, paths and methods.
+    func bypasses(_ rule: Route) -> Bool {
       let compared: [Criterion] = match.required.filter { [.host, .path, .method].contains($0.subject) }
-      return (later.action["auth"] != nil || refuses && later.match != Match())
-        && Match(required: compared).and(later.match) != nil
+      return servesContent && action["auth"] == nil && Match(required: compared).and(rule.match) != nil
     }
 
     /// Whether `afloat check` may take this route for an allow-list whose other clients reach the listener's pool all the same.
@@ -55,8 +66,9 @@ struct RouteTable {
       pool = routes.removeLast().action["pool"]
     }
     // The order has the effect of HAProxy's rules, so each exemption is intended.
-    for place in routes.indices
-    where routes[place].refusesNobody(beside: pool) || routes[(place + 1)...].contains(where: routes[place].bypasses) {
+    let rules: [Int] = routes.indices.filter { routes[$0].mayProtect(after: routes[..<$0]) }
+    for (place, route) in routes.enumerated()
+    where route.refusesNobody(beside: pool) || rules.contains(where: { $0 > place && route.bypasses(routes[$0]) }) {
       routes[place].action["exempt"] = "yes"
     }
     let items = routes.flatMap { route in

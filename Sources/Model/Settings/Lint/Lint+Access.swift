@@ -12,7 +12,8 @@ extension Lint {
   /// No organisation has a network with a shorter prefix.
   static let lengthOfLargestOwner: Int = 8
 
-  mutating func review(_ listener: ListenerConfiguration, _ references: References) {
+  mutating func review(_ written: ListenerConfiguration, _ references: References) {
+    let listener: ListenerConfiguration = written.refusingStrangers
     position = references.listenerPositions[listener.name] ?? position
     subject = "forwarded"
     reviewTrust(of: listener)
@@ -23,7 +24,7 @@ extension Lint {
       reviewOrder(at: place, of: listener)
       reviewIPv6(at: place, of: listener)
       if !references.exemptRoutes.contains(route.name) { reviewFallThrough(at: place, of: listener) }
-      reviewValues(of: route, in: listener)
+      reviewValues(of: written.routes[place], in: listener)
     }
     reviewExemptions(of: listener, references)
     let used = Set(listener.pools)
@@ -66,7 +67,7 @@ extension Lint {
 
   mutating func reviewMisfits(in file: AddressFile, of listeners: [ListenerConfiguration]) {
     if file.misfits.isEmpty { return }
-    let admitting: ListenerConfiguration? = listeners.first { admits(by: file.list.path, on: $0) }
+    let admitting: ListenerConfiguration? = listeners.first { admits(by: file.list.path, on: $0.refusingStrangers) }
     for (line, entry) in file.misfits {
       add(
         "\(file.list.path):\(line): \(entry) has bits beyond its prefix, so it matches all of \(entry.network) "

@@ -60,7 +60,7 @@ struct Lint {
     lint.position = configuration.addressListPositions[file.list.path] ?? lint.position
     lint.subject = file.list.path
     for listener in configuration.listeners where listener.forwardedTrustFiles.contains(file.list.path) {
-      lint.reviewWidth(of: file.widest.map { [$0] } ?? [], trustedBy: listener)
+      lint.reviewWidth(of: file.widest.map { [$0] } ?? [], trustedBy: listener.refusingStrangers)
     }
     lint.reviewMisfits(in: file, of: configuration.listeners)
     if let line = file.lineWithSeveral {

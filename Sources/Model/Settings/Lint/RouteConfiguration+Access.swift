@@ -25,3 +25,14 @@ extension RouteConfiguration {
     return plain == self
   }
 }
+
+extension ListenerConfiguration {
+  /// With 403 in place of each route that diverts strangers, so that every finding treats both alike.
+  var refusingStrangers: ListenerConfiguration {
+    var listener: ListenerConfiguration = self
+    for (place, route) in routes.enumerated() where divertsStrangers(route) {
+      listener.routes[place].action = .respond(status: 403, body: "", fields: [])
+    }
+    return listener
+  }
+}

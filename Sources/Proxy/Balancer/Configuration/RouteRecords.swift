@@ -141,7 +141,7 @@ struct RouteBuilder {
       record.restrictsAccess = status == 401 || status == 403 || status == 503 && route.protects
     }
     record.protects = route.protects
-    if listener.divertsStrangers(route) { (record.protects, record.deniesPaths) = (true, true) }
+    if listener.divertsStrangers(route) { (record.protects, record.deniesPaths) = (true, route.testsPath) }
     record.allowList = listener.allowList(of: route)
     if route.auth != nil { record.restrictsAccess = true }
     record.guardsByHeader = route.match.testsHeader && record.protects

@@ -27,17 +27,6 @@ extension ListenerConfiguration {
     let hasDefault: Bool = !pool.isEmpty || routes.contains { $0.match.isEmpty && $0.exception.isEmpty }
     return hasDefault ? .servesListed : .servesOnlyListed
   }
-
-  /// Whether the route keeps strangers from some paths by a redirect or a fixed page. Like an access rule, it holds for other spellings.
-  func divertsStrangers(_ route: RouteConfiguration) -> Bool {
-    guard !route.protects, !route.servesContent, route.testsPath else { return false }
-    if route.exception.testsSource || route.exception.clientCertificate != nil { return true }
-    return routes.prefix(while: { $0.name != route.name }).contains { earlier in
-      var anyClient: RouteConfiguration.Match = earlier.match
-      (anyClient.sources, anyClient.sourceFiles, anyClient.clientCertificate) = ([], [], nil)
-      return earlier.servesContent && anyClient != earlier.match && anyClient == route.match
-    }
-  }
 }
 
 extension Worker {
