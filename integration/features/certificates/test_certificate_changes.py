@@ -95,11 +95,13 @@ def test_a_revocation_list_is_watched_and_survives_damage(start, tmp_path):
     site.wait_for_warning('the revocation list of "Late"')
     wait_until(lambda: not site.served(), 20, "a refusal for alice")
     text = Path(site.agent.configuration).read_text()
-    site.agent.write(text.replace(f", client_crl: {revoked}", ""))
-    assert "has revoked" in site.agent.afloat("reload").stderr
-    site.agent.write(text)
     pki.replace(revoked, ROOT.revocations(start=timedelta(days=-2)))
     site.wait_for_warning("is older than the revocation list in use")
+    for other in ("", f", client_crl: {pki.replace(tmp_path / 'copy', Path(revoked).read_bytes())}"):
+        site.agent.write(text.replace(f", client_crl: {revoked}", other))
+        with invariant():
+            assert "has revoked" in site.agent.afloat("reload").stderr
+    site.agent.write(text)
     site.agent.stop()
     site.agent.start()
     wait_until(lambda: site.served(context=bob), 20, "an answer for bob")

@@ -10,22 +10,23 @@ extension Reload {
   /// A longer file is no usable revocation list.
   private static let maximumListByteCount: Int = 16 << 20
 
-  func risksOfRevocations(_ reader: any TLSFileReader) -> [Risk] {
-    func facts(_ path: String) -> TLSFileFacts {
-      reader.facts(of: (try? ConfigurationFiles.read(path, Self.maximumListByteCount).bytes) ?? [], entry: nil)
-    }
-    return before.listeners.compactMap { old -> Risk? in
+  func risksOfRevocations(_ reader: any TLSFileReader) async -> [Risk] {
+    var risks: [Risk] = []
+    for old in before.listeners {
       let new: ListenerConfiguration? =
         configuration.listeners.first { $0.name == old.name }
         ?? configuration.listeners.first { $0.bind.contains(where: old.bind.contains) }
       guard let path: String = old.tls?.clients?.revocations, let tls = new?.tls, tls.clients?.revocations != path
-      else { return nil }
-      let (present, next): (TLSFileFacts, TLSFileFacts?) = (facts(path), tls.clients?.revocations.map(facts))
-      // The list in use may have lost its file already.
-      guard !present.readmitted(by: next).isEmpty || next == nil && present.revocations.isEmpty else { return nil }
-      return Risk(
-        .trustLost, "listener \(old.name) would admit the client certificates that \(path) has revoked",
-        remedy: "keep the current client_crl")
+      else { continue }
+      let next: TLSFileFacts? = tls.clients?.revocations.map {
+        reader.facts(of: (try? ConfigurationFiles.read($0, Self.maximumListByteCount).bytes) ?? [], entry: nil)
+      }
+      if await reader.factsInUse(ofList: path).readmitted(by: next).isEmpty { continue }
+      risks.append(
+        Risk(
+          .trustLost, "listener \(old.name) would admit the client certificates that \(path) has revoked",
+          remedy: "keep the current client_crl"))
     }
+    return risks
   }
 }

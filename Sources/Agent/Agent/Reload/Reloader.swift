@@ -221,7 +221,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     ).map { Risk(.programExposed, $0) }
     own += await parts.risks(of: .load(reload))
     guard judge.command == .reload, !reload.needsRestart else { return own }
-    own += parts.first(offering: (any TLSFileReader).self).map(reload.risksOfRevocations) ?? []
+    if let reader = parts.first(offering: (any TLSFileReader).self) { own += await reload.risksOfRevocations(reader) }
     var change: ConfigurationChange = ConfigurationChange(from: reload.before, to: reload.configuration)
     change.keys = reload.plan.elector?.keys
     // A member that has reloaded first may already have the new addresses.

@@ -23,6 +23,8 @@ package struct TLSFileFacts: Sendable {
 package protocol TLSFileReader: Sendable {
   /// `entry` is the name of a file that is found through its directory. Its ending decides whether it is served.
   func facts(of bytes: [UInt8], entry: String?) -> TLSFileFacts
+  /// Of the revocation list that the balancer uses for this path. The file may be older, damaged or gone.
+  func factsInUse(ofList path: String) async -> TLSFileFacts
   /// For each file: whether its chain leads to a root of the system.
   func arePubliclyTrusted(_ files: [[UInt8]]) -> [Bool]
 }

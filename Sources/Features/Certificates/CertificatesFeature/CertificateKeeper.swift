@@ -366,6 +366,10 @@ extension CertificateKeeper: CertificateListing {
 extension CertificateKeeper: TLSFileReader {
   func arePubliclyTrusted(_ files: [[UInt8]]) -> [Bool] { PEMSummary.arePubliclyTrusted(files) }
 
+  func factsInUse(ofList path: String) async -> TLSFileFacts {
+    facts(of: Array(await perform { $0.sent.files[path] ?? "" }.utf8), entry: nil)
+  }
+
   func facts(of bytes: [UInt8], entry: String?) -> TLSFileFacts {
     let summary = PEMSummary(bytes, entry: entry, now: time.trusted.unixSeconds)
     var facts = TLSFileFacts()
