@@ -23,7 +23,10 @@ extension Configuration {
     }
     for (names, key, event) in [
       (atFailback, "on_failback", "a backup's sessions are reset when a regular server returns"),
-      (atFailover, "on_down", "a server's sessions are reset when it fails, so that none stays beside a backup"),
+      (
+        atFailover, "on_down",
+        "a server's sessions are reset when it fails, or when a drain hands its clients to a backup"
+      ),
     ] where !names.isEmpty {
       let note: String =
         "pool \(names.shortList): in mode tcp, \(event) "

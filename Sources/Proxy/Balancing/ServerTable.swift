@@ -169,6 +169,11 @@ package struct ServerTable {
   /// Whether the server is a backup that may have no client now.
   package func isFenced(_ server: Int) -> Bool { fencesBackups && hasRegularServer && plan.isBackup[server] }
 
+  /// Whether the server is a regular one, and backups take the new clients in its place.
+  package func isReplaced(_ server: Int) -> Bool {
+    eligibleCount > 0 && plan.isBackup[Int(eligible[0])] && !plan.isBackup[server]
+  }
+
   /// `now`: the start of a drain's sticky grace, and of a slow start. Setting what is already set changes nothing.
   package mutating func setAvailability(_ server: Int, _ availability: ServerAvailability, now: Instant) {
     precondition(server >= 0 && server < plan.serverCount)

@@ -110,6 +110,33 @@ def test_an_ejected_server_gives_its_connections_up_to_the_backup() -> None:
             early.reader.response()
 
 
+@pytest.mark.parametrize("mode, on_down", [("tcp", "reset"), ("tcp", "finish"), ("http", "reset")])
+@pytest.mark.parametrize("order", ["drain", "maint"])
+def test_a_drained_server_keeps_its_sessions_until_the_backup_takes_clients(order: str, mode: str, on_down: str) -> None:
+    app = pool("app", [server(name, http_backend(name).at, backup=name == "z") for name in "abz"])
+    pools = [dict(app, onFailback="reset", onDown=on_down)]
+    with Balancer([listener("web", ["127.0.0.1:0"], "app", mode=mode)], pools) as balancer, Client(balancer.port) as early:
+        def reaches(name: str) -> bool:
+            with Client(balancer.port) as late:
+                return all(late.get()[1]["server-name"] == name for _ in range(2))
+
+        first = early.get()[1]["server-name"]
+        other = "b" if first == "a" else "a"
+        balancer.orders(("app", first, order))
+        balancer.wait_state("app", first, order)
+        wait_until(lambda: reaches(other), 10, "a client of the other regular server")
+        assert early.get()[1]["server-name"] == (first if mode == "tcp" else other)
+        balancer.orders(("app", first, order), ("app", other, order))
+        balancer.wait_state("app", other, order)
+        wait_until(lambda: reaches("z"), 10, "a client of the backup")
+        try:
+            reached = early.get()[1]["server-name"]
+        except (ConnectionError, EOFError):
+            reached = None
+        with invariant():
+            assert reached == ("z" if mode == "http" else first if on_down == "finish" else None)
+
+
 @pytest.mark.parametrize("resets", [True, False])
 def test_no_retry_reaches_such_a_backup_while_a_regular_server_is_up(resets: bool) -> None:
     with refusing() as closed, failback(closed, http_backend("z").at, "http", resets) as balancer, Client(balancer.port) as client:

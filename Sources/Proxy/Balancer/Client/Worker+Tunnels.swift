@@ -113,7 +113,18 @@ extension Worker {
     }
   }
 
-  mutating func tunnelIsConnected(_ index: ClientIndex, _ client: Client) { relay(index, client) }
+  mutating func tunnelIsConnected(_ index: ClientIndex, _ client: Client) {
+    let server: ServerSlot = upstreams[client.pointee.upstream].pointee.server
+    if isReplaced(server) { return tunnelConnectFailed(index, client, server, .connect, isOurFault: true) }
+    relay(index, client)
+  }
+
+  /// Whether the server may have no TCP session now, because backups take its clients.
+  private func isReplaced(_ server: ServerSlot) -> Bool {
+    let record: UnsafePointer<ServerRecord> = snapshot.servers.at(server)
+    return record.pointee.place >= 0 && snapshot.pools.at(record.pointee.pool).pointee.terms.fencesReplacedServers
+      && tables[record.pointee.pool].isReplaced(Int(record.pointee.place))
+  }
 
   /// Calls of gRPC may last as long as tunnels, so they end too.
   mutating func resetTunnels(to server: ServerSlot) {
@@ -126,18 +137,23 @@ extension Worker {
     }
   }
 
-  /// `on_failback: reset` ends all that clients have with a backup, once a regular server takes clients.
-  mutating func resetFencedBackups() {
+  /// `on_failback: reset` ends all that clients have with a backup, once a regular server takes clients. With `on_down: reset`
+  /// too, a TCP session ends as well when backups replace its server, also after a drain.
+  mutating func resetFencedServers() {
     for index in upstreams.indices where upstreams[index].pointee.isOpen && upstreams[index].pointee.client.exists {
       let (upstream, place): (Upstream, ClientIndex) = (upstreams[index], upstreams[index].pointee.client)
       let server: UnsafePointer<ServerRecord> = snapshot.servers.at(upstream.pointee.server)
-      guard server.pointee.place >= 0, tables[server.pointee.pool].isFenced(Int(server.pointee.place)) else { continue }
       let client: Client = clients[place]
+      let isLeftBehind: Bool =
+        upstream.pointee.phase == .tunnel && isReplaced(upstream.pointee.server)
+        && !snapshot.listeners[Int(client.pointee.listener)].isHTTP
+      let isFenced: Bool = server.pointee.place >= 0 && tables[server.pointee.pool].isFenced(Int(server.pointee.place))
+      guard isLeftBehind || isFenced else { continue }
       switch upstream.pointee.phase {
       case .idle, .carrier: break
       case .pinned: pinnedIsOver(upstream)
       case .connecting, .head, .body, .answered, .tunnel:
-        client.pointee.exchange.notes.ending = .failback
+        client.pointee.exchange.notes.ending = isFenced ? .failback : .tunnelServerDown
         if client.pointee.exchange.isCall {
           endCall(place, client)
         } else {

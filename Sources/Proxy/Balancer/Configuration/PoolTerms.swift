@@ -50,6 +50,8 @@ struct PoolTerms {
   var isLeasedToSite: Bool = false
   var hasOneWriter: Bool = false
   var fencesBackups: Bool = false
+  /// With `fencesBackups`: in mode tcp, regular servers lose their sessions while backups take the clients.
+  var fencesReplacedServers: Bool = false
   var queueFull = Text.empty
   var queueLate = Text.empty
   var errorPages = UnsafeBufferPointer<LocalPage>(start: nil, count: 0)
@@ -71,6 +73,7 @@ struct PoolTerms {
     isLeased = pool.leasedTo != nil || hasOneWriter
     isLeasedToSite = pool.leasedTo != nil
     fencesBackups = pool.onFailback == .reset
+    fencesReplacedServers = fencesBackups && pool.onDown == .reset
     speaksHTTP2 = pool.protocol == .h2
     if case .hash(let subject) = pool.balance {
       switch subject {

@@ -106,7 +106,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .tunnelIdle: "tunnel was idle for too long"
     case .tunnelClientReset: "client reset the tunnel"
     case .tunnelServerReset: "server reset the tunnel"
-    case .tunnelServerDown: "tunnel was reset because its server is down"
+    case .tunnelServerDown: "tunnel was reset because its server is down, or a backup has replaced it"
     case .handshakeFailed: "TLS handshake with client failed"
     case .handshakeLate: "TLS handshake did not end in time"
     case .certificateRefused: "client certificate not trusted"

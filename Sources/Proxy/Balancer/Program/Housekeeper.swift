@@ -302,11 +302,7 @@ struct Housekeeper: ~Copyable {
       post(.availability(server: change.index, server.availability, isGone: registry.isGone(change.index), now: now))
       // A replica keeps serving its sessions while its agent restarts, but a former leader does not.
       let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService?.role == .leader
-      // Backups take the new clients of an ejected server too.
-      let isReplaced: Bool = server.pool.onFailback == .reset && server.availability == .ejected
-      if server.pool.onDown == .reset, isDown || isReplaced || server.isStale {
-        post(.resetTunnels(ServerSlot(change.index)))
-      }
+      if server.pool.onDown == .reset, isDown || server.isStale { post(.resetTunnels(ServerSlot(change.index))) }
       if !change.isTold { continue }
       report(
         .serverChanged(

@@ -352,7 +352,7 @@ extension Worker {
     if waitingCount > 0 { queueIsDue(pool) }
     // Those to an ejected server may be stale; while it is the last resort it gets new ones.
     if availability != .up { closeIdleServers(server) }
-    if tables[pool].fencesBackups { resetFencedBackups() }
+    if tables[pool].fencesBackups { resetFencedServers() }
   }
 
   /// Timers are numbered: clients first, then connections to servers.

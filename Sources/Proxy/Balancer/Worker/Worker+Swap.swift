@@ -56,7 +56,7 @@ extension Worker {
       closeIdleServers(server)
     }
     dropRetiredPinned()
-    if snapshot.pools.slots.contains(where: { tables[$0].fencesBackups }) { resetFencedBackups() }
+    if snapshot.pools.slots.contains(where: { tables[$0].fencesBackups }) { resetFencedServers() }
     if snapshot.pools.contains(where: \.terms.hasOneWriter) { leaveFormerWriters() }
     endOutdatedSessions()
     endOutdatedCarriers()
