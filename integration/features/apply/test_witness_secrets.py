@@ -1,5 +1,7 @@
 """A witness votes and passes versions on, but gets no secret that it does not use. No other user can read a configuration."""
 
+import re
+
 from features.apply.secret_files import SERVING, held_by, write_secrets
 from lab import invariant, wait_until
 from lab.zone import refused, succeeded
@@ -35,5 +37,12 @@ def test_a_witness_carries_secrets_that_it_cannot_read(members):
     # Only a witness may run without the secrets.
     cluster["n1"].start()
     cluster.wait_until_calm()
-    cluster.file("n2", "apply.key").unlink()
+    key = cluster.file("n2", "apply.key").rename(cluster.file("n2", "moved"))
     assert "needs the cluster's apply.key" in refused(cluster.apply(text.replace("7s", "8s")))
+
+    # A voter that becomes a witness gives up the key and the secrets.
+    key.rename(cluster.file("n2", "apply.key"))
+    succeeded(cluster.apply(re.sub("n2: .*", "n2: {address: 192.0.2.12, role: witness}", text, count=1), "--watch", "0", "--force"))
+    with invariant():
+        assert not cluster.file("n2", "apply.key").exists()
+    wait_until(lambda: held_by(cluster, "n2") == ["chat.url"], 30, "the deletion of n2's secrets", every=0.2)

@@ -345,8 +345,7 @@ actor ApplyWorker: ClusterReading {
     return .done
   }
 
-  private func install(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result
-  {
+  private func install(_ whole: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result {
     guard version.members.contains(plan.node) else {
       await retire(version, discardsFiles: true)
       return .installed
@@ -354,13 +353,15 @@ actor ApplyWorker: ClusterReading {
     try place.former.add(plan.cluster.members.filter { !version.members.contains($0.name) }.map(\.address))
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
-    try await MovedMembers(in: try? Configuration.parse(bundle.main.bytes, file: place.directory.file), place)
+    try await MovedMembers(in: try? Configuration.parse(whole.main.bytes, file: place.directory.file), place)
       .waitUntilSaved(version)
     let installed = place.store.installed
     // The operator's edits are either committed now, or the installer keeps them.
     try place.directory.ofEdits.writeJournal(nil)
+    let secrets: WitnessSecrets = WitnessSecrets(place: place)
+    let bundle: Bundle = try secrets.surrenderingKey(for: whole, version, over: installed)
     try installer.install(bundle, over: installed)
-    try WitnessSecrets(place: place).discardEarlier(than: bundle)
+    try secrets.discardEarlier(than: bundle)
     var terms = ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)")
     terms.needsOwnNumber = installed?.files ?? bundle.files != bundle.files && numberedVersion != version.id
     let outcome = try await load(bundle.main.contents, terms, agent)

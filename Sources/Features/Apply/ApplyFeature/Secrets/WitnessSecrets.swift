@@ -60,12 +60,30 @@ struct WitnessSecrets: ClusterReading {
 
   /// Only a witness can run a version without its sealed files.
   func checkIsComplete(_ bundle: Bundle) throws {
-    guard !bundle.withheld.isEmpty,
-      (try? Configuration.parse(bundle.main.bytes, file: place.directory.file))?.isWitness(plan.node) != true
-    else { return }
+    guard !bundle.withheld.isEmpty, !isWitness(in: bundle) else { return }
     throw Refusal(
       .conflict, "it is no witness, so it needs the cluster's apply.key to decrypt \(bundle.withheld.shortList)",
       advice: "copy apply.key to it with mode 0600, and apply again")
+  }
+
+  private func isWitness(in bundle: Bundle) -> Bool {
+    (try? Configuration.parse(bundle.main.bytes, file: place.directory.file))?.isWitness(plan.node) == true
+  }
+
+  /// If the version makes this member a witness, deletes apply.key and the files that it opens. Returns the bundle without those.
+  func surrenderingKey(for bundle: Bundle, _ version: Version, over installed: Bundle?) throws -> Bundle {
+    guard let installed, isWitness(in: bundle), !isWitness(in: installed) else { return bundle }
+    let sent: Bundle? = place.store.bundle(version.content)
+    var bundle: Bundle = bundle
+    for name in (bundle.sealed ?? [:]).keys {
+      bundle.files[name] = nil
+      guard let own = try? place.directory.read(name),
+        own.bytes == sent?.files[name]?.bytes || own.bytes == installed.files[name]?.bytes
+      else { continue }
+      try place.directory.write(nil, to: name, directoryModes: [:])
+    }
+    try place.directory.write(nil, to: Bundle.privateKeyName, directoryModes: [:])
+    return bundle
   }
 
   /// Follows the arrival of a sealed bundle on a witness. A file that was changed here stays, since it may be the only copy.
