@@ -22,6 +22,12 @@ package struct Bundle: Codable, Equatable, Sendable {
     package init(bytes: [UInt8], mode: UInt32, group: String? = nil) {
       (self.bytes, self.mode, self.group) = (bytes, mode, group)
     }
+
+    /// Every file is searched several times, and an address list has megabytes. So the search belongs in an optimised module.
+    package func holds(_ text: String) -> Bool {
+      let wanted: [UInt8] = Array(text.utf8)
+      return bytes.indices.contains { bytes[$0] == wanted.first && bytes[$0...].starts(with: wanted) }
+    }
   }
 
   package var format = 1

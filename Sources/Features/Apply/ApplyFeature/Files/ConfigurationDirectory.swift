@@ -131,18 +131,4 @@ extension Bundle.File {
   var isPEM: Bool { holds("-----BEGIN ") }
   var hasCertificateAndKey: Bool { holds("CERTIFICATE-----") && holds("PRIVATE KEY-----") }
   var contents: FileContents { FileContents(bytes: bytes, mode: mode) }
-
-  /// Every file of a bundle is searched several times, and an address list has megabytes.
-  func holds(_ text: String) -> Bool {
-    let wanted = Array(text.utf8)
-    let (first, last) = (wanted[0], bytes.count - wanted.count)
-    return bytes.withUnsafeBufferPointer { all in
-      var place = 0
-      while place <= last {
-        if all[place] == first, all[place...].starts(with: wanted) { return true }
-        place += 1
-      }
-      return false
-    }
-  }
 }
