@@ -34,15 +34,20 @@ package enum ClientHello: Equatable, Sendable {
       if end > bytes.count { break }
       message += bytes[(position + 5)..<end]
       position = end
-      var reader = Reader(rest: message[...])
-      guard reader.number(1) == 1 else { return }
-      guard let length = reader.number(3) else { continue }
-      if length > Self.largestByteCount { return }
-      guard let body = reader.take(length) else { continue }
-      if let name = Self.name(inBody: body) { self = .complete(name: name) }
+      guard let verdict = message.withUnsafeBufferPointer(Self.verdict) else { continue }
+      self = verdict
       return
     }
     if bytes.count < Self.largestByteCount { self = .incomplete }
+  }
+
+  /// Nil if the message goes on in a further record.
+  private static func verdict(on message: UnsafeBufferPointer<UInt8>) -> ClientHello? {
+    var reader = Reader(rest: message[...])
+    guard reader.number(1) == 1 else { return .malformed }
+    guard let length = reader.number(3) else { return nil }
+    if length > largestByteCount { return .malformed }
+    return reader.take(length).map { name(inBody: $0).map(Self.complete) ?? .malformed }
   }
 
   private static func name(inBody body: consuming Reader) -> String? {
@@ -65,12 +70,14 @@ package enum ClientHello: Equatable, Sendable {
   }
 
   private struct Reader {
-    var rest: ArraySlice<UInt8>
+    /// A slice of an array would count references for each field, which costs a handshake thousands of instructions.
+    var rest: Slice<UnsafeBufferPointer<UInt8>>
 
     mutating func take(_ count: Int) -> Reader? {
       guard count <= rest.count else { return nil }
-      defer { rest = rest.dropFirst(count) }
-      return Reader(rest: rest.prefix(count))
+      let end: Int = rest.startIndex + count
+      defer { rest = rest[end..<rest.endIndex] }
+      return Reader(rest: rest[rest.startIndex..<end])
     }
 
     mutating func number(_ byteCount: Int) -> Int? { take(byteCount)?.rest.reduce(0) { $0 << 8 | Int($1) } }
