@@ -1,10 +1,13 @@
 // Bytes and numbers as hexadecimal digits: for serials, keys, invitations and percent-encoding.
+// Files of megabytes pass here too. So the loops run over arrays, because a generic loop stays unspecialised and is many times slower.
 
 package enum Hexadecimal {
   package static func text(_ bytes: some Sequence<UInt8>) -> String {
-    var digits: [UInt8] = []
-    for byte in bytes {
-      for half in [byte >> 4, byte & 15] { digits.append(half < 10 ? half + 48 : half + 87) }
+    let bytes: [UInt8] = Array(bytes)
+    var digits: [UInt8] = [UInt8](repeating: 0, count: 2 * bytes.count)
+    for place in digits.indices {
+      let half: UInt8 = place.isMultiple(of: 2) ? bytes[place / 2] >> 4 : bytes[place / 2] & 15
+      digits[place] = half < 10 ? half + 48 : half + 87
     }
     return String(decoding: digits, as: UTF8.self)
   }
@@ -24,8 +27,14 @@ package enum Hexadecimal {
   }
 
   package static func bytes(_ text: some StringProtocol) -> [UInt8]? {
-    let halves = text.utf8.compactMap { (48...57).contains($0) ? $0 - 48 : (97...102).contains($0) ? $0 - 87 : nil }
-    guard halves.count == text.utf8.count, halves.count.isMultiple(of: 2) else { return nil }
-    return stride(from: 0, to: halves.count, by: 2).map { halves[$0] << 4 | halves[$0 + 1] }
+    let digits: [UInt8] = Array(String(text).utf8)
+    guard digits.count.isMultiple(of: 2) else { return nil }
+    var bytes: [UInt8] = [UInt8](repeating: 0, count: digits.count / 2)
+    for place in digits.indices {
+      let digit: UInt8 = digits[place]
+      guard (48...57).contains(digit) || (97...102).contains(digit) else { return nil }
+      bytes[place / 2] = bytes[place / 2] << 4 | (digit - (digit < 97 ? 48 : 87))
+    }
+    return bytes
   }
 }

@@ -47,10 +47,12 @@ package struct IPAddress: Hashable, Comparable, Codable, Sendable, CustomStringC
   /// Parses dotted-decimal IPv4 (four numbers, no leading zeros) or IPv6 (RFC 4291 section 2.2, with an embedded IPv4 tail;
   /// no zone). Nil if `text` is neither.
   package init?(_ text: some StringProtocol) {
+    // Searches in the generic text would take most of the time for loading an address list.
+    let text: String = String(text)
     let isV6 = text.utf8.contains(UInt8(ascii: ":"))
     var words: (UInt64, UInt64) = (0, 0)
     // C would stop reading at a NUL, and accept the text before it.
-    guard !text.utf8.contains(0), inet_pton(isV6 ? AF_INET6 : AF_INET, String(text), &words) == 1 else { return nil }
+    guard !text.utf8.contains(0), inet_pton(isV6 ? AF_INET6 : AF_INET, text, &words) == 1 else { return nil }
     let (high, low) = (UInt64(bigEndian: words.0), UInt64(bigEndian: words.1))
     self = isV6 ? IPAddress(v6High: high, low: low) : IPAddress(v4: UInt32(high >> 32))
   }
