@@ -174,9 +174,10 @@ class LivedIn(Afloat):
         parts = []
         for machine in self.machines:
             parts.append(f"--- {machine.name} {machine.host.addresses() if machine.running() else 'is off'} ---")
-            for command in (["status"], ["services", "db"], ["events", "--limit", "40"]) if machine.running() else ():
+            commands = ["afloat status", "afloat services db", "afloat events --limit 40", "ss --listening --tcp --numeric"]
+            for command in commands if machine.running() else ():
                 with contextlib.suppress(subprocess.TimeoutExpired):
-                    done = machine.run("afloat", *command, check=False, timeout=10)
+                    done = machine.run(*command.split(), check=False, timeout=10)
                     parts.append(done.stdout + done.stderr)
             for log in filter(Path.is_file, Path(machine.host.directory).glob("disk/changes/var/log/postgresql/*.log")):
                 parts += _without_repeats(log.read_text(errors="replace").splitlines())[-LOG_LINES:]
