@@ -5,10 +5,11 @@ from lab.database import at_once
 from support.postgresql.database_operator import DATA, Operated
 from support.postgresql.database_untouched import UntouchedTable
 
+DIRECTORIES = "mkdir pg_dumps same; touch pg_dumps/monday same/file; chown -R postgres pg_dumps same"
 ODD_FILES = """
 install -m 600 /etc/hostname of-root; ln -s /etc/hostname link; mkfifo pipe; mkdir closed; touch closed/file
 chown -hR postgres link pipe closed; chmod 500 closed
-echo newer > dumps/monday
+echo newer > pg_dumps/monday
 """
 
 
@@ -61,8 +62,7 @@ def test_a_rewind_outlasts_its_obstacles_and_saves_only_its_own_wal(stage):
     system.write(1000)
     at_once(lambda one: system.shell(one, f"cd {DATA}; install -o postgres -m 400 /etc/hostname note"), system.machines)
     at_once(lambda one: system.shell(one, f"cd {DATA}; mkdir -m 700 lost+found pg_wal/lost+found"), system.machines)
-    at_once(lambda one: system.shell(one, f"cd {DATA}; mkdir dumps same; touch dumps/monday same/file; chown -R postgres dumps same"),
-            system.machines)
+    at_once(lambda one: system.shell(one, f"cd {DATA}; {DIRECTORIES}"), system.machines)
     system.shell(old, f"cd {DATA}; {ODD_FILES}")
     # The first dry run and the first real run fail to connect. After a later run, the leader ends this node's sessions.
     program = old.path("/usr/lib/postgresql/15/bin/pg_rewind")
@@ -92,8 +92,8 @@ def test_a_rewind_outlasts_its_obstacles_and_saves_only_its_own_wal(stage):
     displaced = old.path("/var/lib/postgresql/afloat/15-main/displaced")
     with invariant():
         assert old.path(f"{DATA}/closed/file").exists()
-        assert [file.read_text() for file in displaced.glob("*/dumps/monday")] == ["newer\n"]
-        assert sorted(file.name for file in displaced.glob("*/*")) == ["dumps", "of-root"]
+        assert [file.read_text() for file in displaced.glob("*/pg_dumps/monday")] == ["newer\n"]
+        assert sorted(file.name for file in displaced.glob("*/*")) == ["of-root", "pg_dumps"]
     assert "t" in old.path("/var/lib/postgresql/ended").read_text().split()
     assert untouched.copied_anew() == []
     saved = [file.name for file in old.path("/var/lib/postgresql/afloat/15-main/diverged").glob("*/*")]

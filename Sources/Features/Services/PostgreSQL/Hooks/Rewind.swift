@@ -58,8 +58,9 @@ extension DataCopy {
     guard try RemoteWAL(leader, from: fork).hasSegments else {
       throw .rebuild(RoleHooks.message(for: .tooOld, peer.name))
     }
-    // These two obstacles show while the server still runs. Clients often use up a new leader's ordinary connections for a while.
+    // These obstacles show while the server still runs. Clients often use up a new leader's ordinary connections for a while.
     try checkRoom(forRewindFrom: leader)
+    try checkOperatorsFilesCanMove()
     _ = try Connection(peer.ordinaryKeywords + [("connect_timeout", "10")])
     try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
     try checkpointOnLastTimeline()
@@ -70,7 +71,6 @@ extension DataCopy {
     try checkRoom(forRewindFrom: peer.connect())
 
     var earlier = openSegments(before: fork)
-    try setOperatorsDirectoriesAside()
     setLogsAside()
     try enter(.torn)
     try runRewind(from: peer, isDry: false)

@@ -15,11 +15,13 @@ extension DataCopy {
   /// By their paths below the data directory.
   var tlsFiles: [String] { cluster.tls.operatorsSettings.tlsFiles.compactMap { pathBelowData($0.path) } }
 
-  static func isPostgreSQLs(_ name: String) -> Bool {
-    let top: Substring = name.prefix { $0 != "/" }
-    return ["base", "global", "PG_VERSION"].contains(top)
-      || top.hasPrefix("pg_") && !["pg_log", "pg_stat_tmp"].contains(top) && !top.contains(".")
-  }
+  private static let namesOfPostgreSQL: Set<Substring> = [
+    "PG_VERSION", "base", "global", "pg_commit_ts", "pg_dynshmem", "pg_logical", "pg_multixact", "pg_notify",
+    "pg_replslot", "pg_serial", "pg_snapshots", "pg_stat", "pg_subtrans", "pg_tblspc", "pg_twophase", "pg_wal",
+    "pg_xact",
+  ]
+
+  static func isPostgreSQLs(_ name: String) -> Bool { namesOfPostgreSQL.contains(name.prefix { $0 != "/" }) }
 
   /// These top-level files describe one copy of the data, or one run of its server.
   private static let statePrefixes: [String] = [
@@ -34,41 +36,51 @@ extension DataCopy {
     !isPostgreSQLs(name) && !triggerFiles.contains(name) && !statePrefixes.contains(where: name.hasPrefix)
   }
 
-  /// Sets the operator's readable files at the top level aside.
-  func setOperatorsFilesAside() throws(HookEnd) {
-    let files: [(name: String, status: stat)] = Files.entries(of: cluster.data).compactMap { name in
-      let path: String = "\(cluster.data)/\(name)"
-      guard Self.isOperators(name), let status: stat = Files.status(of: path), status.st_mode & S_IFMT == S_IFREG,
-        access(path, R_OK) == 0
-      else { return nil }
-      return (name, status)
+  /// The operator's files and directories at the top level. After an interrupted rewind, those here are the leader's.
+  private var operatorsEntries: [String] {
+    guard cluster.state.phase != .torn else { return [] }
+    let others: [String] = ["lost+found", "pg_stat_tmp"] + attachments.map { String($0.prefix { $0 != "/" }) }
+    return Files.entries(of: cluster.data).filter { name in
+      let type: mode_t = (Files.status(of: "\(cluster.data)/\(name)")?.st_mode ?? 0) & S_IFMT
+      return [S_IFREG, S_IFDIR].contains(type) && Self.isOperators(name) && !others.contains(name)
+        && name != logDirectory
     }
+  }
+
+  /// If the data has a disk of its own, the operator's files have to be copied.
+  func checkOperatorsFilesCanMove() throws(HookEnd) {
+    let paths: [String] = operatorsEntries.map { "\(cluster.data)/\($0)" }
     try Files.makeOwnDirectory(aside)
-    let device: dev_t? = Files.status(of: aside)?.st_dev
-    let bytes: UInt64 = files.filter { $0.status.st_dev != device }.reduce(0) { $0 + UInt64($1.status.st_size) }
-    if bytes > 0 { try checkRoom([(aside, bytes)], for: "keeping your files from \(cluster.data)") }
-    // After an interrupted rewind, the files here are the leader's.
-    if cluster.state.phase != .torn { try setAside(files.map(\.name)) }
-  }
-
-  /// Sets the top-level directories aside that are neither PostgreSQL's nor its logs.
-  func setOperatorsDirectoriesAside() throws(HookEnd) {
-    guard cluster.state.phase != .torn else { return }
-    let others: [String] = ["lost+found", "pg_stat_tmp", logDirectory].compactMap(\.self) + attachments
-    for name in Files.entries(of: cluster.data) where Self.isOperators(name) && !others.contains(name) {
-      guard !Files.entries(of: "\(cluster.data)/\(name)").isEmpty else { continue }
-      try Files.makeOwnDirectory(aside)
-      try checkRoom(toMove: name, into: aside, for: "keeping your directory \(cluster.data)/\(name)")
-      try setAside([name])
+    guard !paths.isEmpty, isOnOtherDisk(aside) else { return }
+    let search: String = "! -type l ( ! -readable -o -type d ! -writable ! -empty ) -print -quit"
+    let found: String = try cluster.runOnFiles("find", paths + search.split(separator: " ").map(String.init))
+    if let path: Substring = found.split(separator: "\n").first {
+      throw .notHere("Afloat cannot keep \(path) while it replaces the data: run chown postgres on it, or move it away")
     }
+    try checkRoom([(aside, try size(of: paths))], for: "keeping your files from \(cluster.data)")
   }
 
-  private func checkRoom(toMove name: String, into parent: String, times factor: UInt64 = 1, for purpose: String)
-    throws(HookEnd)
-  {
-    guard Files.status(of: cluster.data)?.st_dev != Files.status(of: parent)?.st_dev else { return }
-    let used: Substring = try cluster.runOnFiles("du", ["-sb", "\(cluster.data)/\(name)"]).prefix(while: \.isNumber)
-    try checkRoom([(parent, factor * (UInt64(used) ?? 0))], for: purpose)
+  /// `prepareOddFiles` handles those that are left.
+  func setOperatorsFilesAside() throws(HookEnd) {
+    try checkOperatorsFilesCanMove()
+    try setAside(
+      operatorsEntries.filter { name in
+        let path: String = "\(cluster.data)/\(name)"
+        guard let mode: mode_t = Files.status(of: path)?.st_mode, mode & S_IFMT == S_IFDIR else {
+          return access(path, R_OK) == 0
+        }
+        // Only a directory's writer can move it, and only its owner can change its mode.
+        return chmod(path, mode & 0o7777 | 0o700) == 0 || access(path, W_OK) == 0
+      })
+  }
+
+  private func isOnOtherDisk(_ path: String) -> Bool {
+    Files.status(of: "\(cluster.data)/.")?.st_dev != Files.status(of: path)?.st_dev
+  }
+
+  private func size(of paths: [String]) throws(HookEnd) -> UInt64 {
+    let lines: [Substring] = try cluster.runOnFiles("du", ["-sbc", "--"] + paths).split(separator: "\n")
+    return lines.last.flatMap { UInt64($0.prefix(while: \.isNumber)) } ?? 0
   }
 
   /// Keeps something of the operator's that cannot stay in the data directory. Afloat never deletes it.
@@ -139,7 +151,9 @@ extension DataCopy {
       let (path, kept): (String, String) = ("\(cluster.data)/\(name)", "\(aside)/\(entry)")
       // An extension may keep its data in a directory, so the leader's one counts.
       if (Files.status(of: kept)?.st_mode ?? 0) & S_IFMT == S_IFDIR, Files.status(of: path) != nil {
-        let isSame: Bool = (try? cluster.runOnFiles("diff", ["-rq", "--no-dereference", "--", kept, path])) != nil
+        let isSame: Bool =
+          Files.entries(of: kept).isEmpty
+          || (try? cluster.runOnFiles("diff", ["-rq", "--no-dereference", "--", kept, path])) != nil
         if isSame {
           try cluster.remove([kept])
         } else {
@@ -166,7 +180,12 @@ extension DataCopy {
       try cluster.runOnFiles("sync", ["--file-system", Files.parent(of: other)])
       try Files.move("\(other).new", to: other)
       try? Files.synchronizeDirectory(of: other)
-      try cluster.remove([path])
+      // A partly removed directory must not pass for the whole one.
+      let discarded: String = "\(Files.parent(of: path))/afloat.moved"
+      try cluster.remove([discarded])
+      try Files.move(path, to: discarded)
+      try? Files.synchronizeDirectory(of: path)
+      try cluster.remove([discarded])
     }
     for changed in [other, path] { try? Files.synchronizeDirectory(of: changed) }
   }
@@ -187,7 +206,9 @@ extension DataCopy {
       try cluster.remove(
         Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
       // On another disk they may take a quarter of the free space.
-      try checkRoom(toMove: name, into: parent, times: 4, for: "saving them")
+      if isOnOtherDisk(parent) {
+        try checkRoom([(parent, 4 * (try size(of: ["\(cluster.data)/\(name)"])))], for: "saving them")
+      }
       try cluster.runOnFiles("mv", ["--no-target-directory", "--", "\(cluster.data)/\(name)", kept])
       cluster.session.notify("moved PostgreSQL's old log files to \(kept)")
     } catch {

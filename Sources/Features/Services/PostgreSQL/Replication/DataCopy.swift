@@ -36,6 +36,7 @@ struct DataCopy {
   func placesOfCopy(from leader: Connection) throws(HookEnd) -> (arguments: [String], staging: [String]) {
     // An operator may have removed the folder itself. Without the one above it, a disk is missing.
     mkdir(cluster.data, 0o700)
+    try checkOperatorsFilesCanMove()
     if Files.status(of: cluster.wal.path) == nil, let disk = cluster.state.walDisk, Files.exists(disk) {
       symlink(disk, cluster.wal.path)
     }
@@ -138,7 +139,6 @@ struct DataCopy {
     try setOperatorsFilesAside()
     // An odd directory would keep the old data from being removed.
     _ = try prepareOddFiles()
-    try setOperatorsDirectoriesAside()
     setLogsAside()
     try cluster.write(swapMark, "\(leader)\n")
   }
