@@ -78,6 +78,8 @@ struct Removal: Sendable {
   /// ruled that out, and begins with a new first term.
   private static func overlooksRemoval(_ written: StampedRecord, at node: ServiceNode) -> Bool {
     guard node.setup.stopsWithLease, written.stamp == Stamp(written.record.term) else { return false }
+    // Release 0.3.0 writes no era and no first term, and would wait for this vote for good.
+    if ProtocolLevel.floor < .numbered, written.record.era == nil { return false }
     return node.voter.removedAfter.map { !written.record.hasRetired($0) } ?? false
   }
 

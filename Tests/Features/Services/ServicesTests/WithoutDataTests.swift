@@ -113,6 +113,7 @@ import Testing
     voter.noteRemoval()
     var stage = Stage("n3", self.stage().node.setup, voter: voter)
     var record = last.record
+    record.era = 0
     (record.leader, record.term, record.firstTerm) = (node("n2"), term("6.n2"), knows ? term("6.n2") : nil)
     stage.tell(.message(.write(StampedRecord(Stamp(record.term), record)), from: node("n2")))
     #expect(stage.effects.contains(.send(.written(Stamp(record.term)), to: node("n2"))) == knows)

@@ -36,15 +36,10 @@ final class UnitGuard: AgentPart {
 
   init(_ context: FeatureContext, roster: ServiceRoster) { (self.context, self.roster) = (context, roster) }
 
-  /// A witness runs no service, so its units of the same names are its own.
-  private var guardedServices: [ServiceConfiguration] {
-    context.cluster?.plan.cluster.isVoter == true ? roster.lists.all : []
-  }
-
-  func start(_ agent: any RunningAgent) { updateIfDue(guardedServices) }
+  func start(_ agent: any RunningAgent) { updateIfDue(context.cluster == nil ? [] : roster.lists.all) }
 
   func step(_ step: inout ClusterStep) {
-    let services: [ServiceConfiguration] = guardedServices
+    let services: [ServiceConfiguration] = roster.lists.all
     for service in services where service.kind == .unit {
       mark(of: service).setPaused(step.intents.pauses[service.name] != nil)
     }
@@ -79,6 +74,9 @@ final class UnitGuard: AgentPart {
   }
 
   private func update(_ services: [ServiceConfiguration]) throws {
+    // A witness's units of the same names are its own, unless it was a voter once.
+    guard context.cluster?.plan.cluster.isVoter == true || Files.exists(Self.list) || state.withLock({ $0.needsReload })
+    else { return }
     let systemd: Systemd = Systemd(path: "/usr/bin/systemctl", runner: try ServiceProgramRunner())
     var text: String = ""
     for service in services {
