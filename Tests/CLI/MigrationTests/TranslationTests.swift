@@ -98,6 +98,13 @@ import Testing
     #expect(try translate(site(lines)).yaml.contains(expected))
   }
 
+  @Test func `the report names the sessions that a drain now ends`() throws {
+    let lines: String =
+      "listen x\nbind :81\nmode tcp\ndefault-server on-marked-up shutdown-backup-sessions on-marked-down shutdown-sessions\n"
+      + "server a 192.0.2.23:80\nserver b 192.0.2.24:80 backup"
+    #expect(try translate(site(lines)).notes.contains { "\($0)".contains("now ends the server") })
+  }
+
   @Test func `on-marked-up has no effect on a backup`() throws {
     let lines: String = "server b 192.0.2.22:80 check backup on-marked-up shutdown-backup-sessions"
     #expect(try !translate(site(lines)).yaml.contains("on_failback"))

@@ -28,6 +28,10 @@ struct FailureTranslator {
     let onFailback: YAML? = onFailback()
     pool["on_down"] = onDown ?? (resetsByDefault && onFailback != nil ? "finish" : nil)
     pool["on_failback"] = onFailback ?? (resetsByDefault ? "finish" : nil)
+    if resetsByDefault, onDown != nil, onFailback != nil {
+      servers.flatMap { $0.options.all("on-marked-down") }.first?.line.note(
+        .changed, "on-marked-down: a drain that hands the clients to a backup now ends the server's sessions too.")
+    }
     for server in servers where backend.isHTTP {
       server.options.all("on-marked-down").last?.line
         .note(
