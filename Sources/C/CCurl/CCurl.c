@@ -1,8 +1,7 @@
 #include "CCurl.h"
+#include "../LazyLibrary.h"
 
-#include <dlfcn.h>
 #include <linux/memfd.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,30 +51,14 @@ struct afloat_curl {
   struct area head;
 };
 
-static const char *load(void) {
-  if (curl.date) return 0;
-  void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-  if (!library) return dlerror();
-  struct {
-    void **place;
-    const char *name;
-  } calls[] = {
-      {(void **)&curl.init, "curl_easy_init"},      {(void **)&curl.cleanup, "curl_easy_cleanup"},
-      {(void **)&curl.reset, "curl_easy_reset"},    {(void **)&curl.set, "curl_easy_setopt"},
-      {(void **)&curl.get, "curl_easy_getinfo"},    {(void **)&curl.perform, "curl_easy_perform"},
-      {(void **)&curl.words, "curl_easy_strerror"}, {(void **)&curl.date, "curl_getdate"},
-  };
-  for (unsigned index = 0; index < sizeof calls / sizeof *calls; index++)
-    if (!(*calls[index].place = dlsym(library, calls[index].name))) return dlerror();
-  return 0;
-}
+static const lazy_call calls[] = {
+  {&curl.init, "curl_easy_init"}, {&curl.cleanup, "curl_easy_cleanup"}, {&curl.reset, "curl_easy_reset"},
+  {&curl.set, "curl_easy_setopt"}, {&curl.get, "curl_easy_getinfo"}, {&curl.perform, "curl_easy_perform"},
+  {&curl.words, "curl_easy_strerror"}, {&curl.date, "curl_getdate"}, {0},
+};
 
 afloat_curl *afloat_curl_open(const char **error) {
-  // Without the lock, a thread on arm64 could see the last function's address before the others.
-  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-  pthread_mutex_lock(&lock);
-  *error = load();
-  pthread_mutex_unlock(&lock);
+  *error = lazy_load("libcurl.so.4", calls, 0);
   if (*error) return 0;
   afloat_curl *handle = calloc(1, sizeof *handle);
   if (handle) handle->ca_file = -1;

@@ -1,7 +1,5 @@
 #include "CExpat.h"
-
-#include <dlfcn.h>
-#include <pthread.h>
+#include "../LazyLibrary.h"
 
 // From expat.h; the signatures are part of the ABI of libexpat.so.1.
 static struct {
@@ -15,24 +13,12 @@ static struct {
   int (*parse)(void *, const char *, int, int);
 } expat;
 
-static void load(void) {
-  void *library = dlopen("libexpat.so.1", RTLD_NOW | RTLD_LOCAL);
-  struct {
-    void **place;
-    const char *name;
-  } calls[] = {
-      {(void **)&expat.create, "XML_ParserCreate"},
-      {(void **)&expat.free, "XML_ParserFree"},
-      {(void **)&expat.set_context, "XML_SetUserData"},
-      {(void **)&expat.on_element, "XML_SetElementHandler"},
-      {(void **)&expat.on_text, "XML_SetCharacterDataHandler"},
-      {(void **)&expat.on_doctype, "XML_SetStartDoctypeDeclHandler"},
-      {(void **)&expat.stop, "XML_StopParser"},
-      {(void **)&expat.parse, "XML_Parse"},
-  };
-  for (unsigned index = 0; library && index < sizeof calls / sizeof *calls; index++)
-    if (!(*calls[index].place = dlsym(library, calls[index].name))) return;
-}
+static const lazy_call calls[] = {
+  {&expat.create, "XML_ParserCreate"}, {&expat.free, "XML_ParserFree"}, {&expat.set_context, "XML_SetUserData"},
+  {&expat.on_element, "XML_SetElementHandler"}, {&expat.on_text, "XML_SetCharacterDataHandler"},
+  {&expat.on_doctype, "XML_SetStartDoctypeDeclHandler"}, {&expat.stop, "XML_StopParser"}, {&expat.parse, "XML_Parse"},
+  {0},
+};
 
 // A stopped parser may still call a handler.
 struct run { void *parser; afloat_xml_reader reader; int is_stopped; };
@@ -61,9 +47,7 @@ static void text(void *data, const char *bytes, int count) {
 static void doctype(void *data, const char *name, const char *system, const char *public, int has_subset) { stop(data); }
 
 int afloat_xml_read(const void *bytes, int count, afloat_xml_reader reader) {
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
-  pthread_once(&once, load);
-  if (!expat.parse) return -1;
+  if (lazy_load("libexpat.so.1", calls, 0)) return -1;
   struct run run = {expat.create(0), reader, 0};
   if (!run.parser) return 1;
   expat.set_context(run.parser, &run);

@@ -1,13 +1,11 @@
 // ldns writes, signs and parses the messages. The sockets are ours, since the time limits of ldns hold per read only.
 #define _GNU_SOURCE
 #include "CLDNS.h"
+#include "../LazyLibrary.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -56,27 +54,10 @@ typedef struct list list;
 
 #define DECLARE(result, name, ...) result (*name)(__VA_ARGS__);
 static struct { CALLS(DECLARE) } ldns;
-static _Thread_local char load_fault[256];
+#define FIND(result, name, ...) {&ldns.name, "ldns_" #name},
+static const lazy_call calls[] = {CALLS(FIND) {0}};
 
-static bool load(void) {
-  void *library = dlopen("libldns.so.3", RTLD_NOW | RTLD_LOCAL);
-#define FIND(result, name, ...) &&(*(void **)&ldns.name = dlsym(library, "ldns_" #name))
-  if (library CALLS(FIND)) return true;
-  snprintf(load_fault, sizeof load_fault, "%s", dlerror());
-  if (library) dlclose(library);
-  return false;
-}
-
-// A failure is not remembered, because the package may be installed while the agent runs.
-const char *afloat_dns_load(void) {
-  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-  static bool is_loaded;
-  pthread_mutex_lock(&lock);
-  if (!is_loaded) is_loaded = load();
-  const char *fault = is_loaded ? 0 : load_fault;
-  pthread_mutex_unlock(&lock);
-  return fault;
-}
+const char *afloat_dns_load(void) { return lazy_load("libldns.so.3", calls, 0); }
 
 static int64_t now(void) {
   struct timespec time;

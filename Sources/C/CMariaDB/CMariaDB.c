@@ -1,8 +1,7 @@
 #include "CMariaDB.h"
+#include "../LazyLibrary.h"
 
-#include <dlfcn.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -34,45 +33,18 @@ struct afloat_mariadb {
   long long deadline;
 };
 
-static const char *load(void) {
-  if (my.close) return 0;
-  void *library = dlopen("libmariadb.so.3", RTLD_NOW | RTLD_LOCAL);
-  if (!library) return dlerror();
-  struct {
-    void **place;
-    const char *name;
-  } calls[] = {
-      {(void **)&my.start_library, "mysql_server_init"},
-      {(void **)&my.init, "mysql_init"},
-      {(void **)&my.option, "mysql_options"},
-      {(void **)&my.connect, "mysql_real_connect_start"},
-      {(void **)&my.connect_more, "mysql_real_connect_cont"},
-      {(void **)&my.query, "mysql_real_query_start"},
-      {(void **)&my.query_more, "mysql_real_query_cont"},
-      {(void **)&my.use_result, "mysql_use_result"},
-      {(void **)&my.columns, "mysql_field_count"},
-      {(void **)&my.row, "mysql_fetch_row_start"},
-      {(void **)&my.row_more, "mysql_fetch_row_cont"},
-      {(void **)&my.free_result, "mysql_free_result"},
-      {(void **)&my.socket, "mysql_get_socket"},
-      {(void **)&my.error, "mysql_error"},
-      {(void **)&my.close, "mysql_close"},
-  };
-  for (unsigned index = 0; index < sizeof calls / sizeof *calls; index++) {
-    *calls[index].place = dlsym(library, calls[index].name);
-    if (!*calls[index].place) return dlerror();
-  }
-  my.start_library(0, 0, 0);
-  return 0;
-}
+static const lazy_call calls[] = {
+  {&my.start_library, "mysql_server_init"}, {&my.init, "mysql_init"}, {&my.option, "mysql_options"},
+  {&my.connect, "mysql_real_connect_start"}, {&my.connect_more, "mysql_real_connect_cont"},
+  {&my.query, "mysql_real_query_start"}, {&my.query_more, "mysql_real_query_cont"},
+  {&my.use_result, "mysql_use_result"}, {&my.columns, "mysql_field_count"}, {&my.row, "mysql_fetch_row_start"},
+  {&my.row_more, "mysql_fetch_row_cont"}, {&my.free_result, "mysql_free_result"}, {&my.socket, "mysql_get_socket"},
+  {&my.error, "mysql_error"}, {&my.close, "mysql_close"}, {0},
+};
 
-const char *afloat_mariadb_load(void) {
-  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-  pthread_mutex_lock(&lock);
-  const char *fault = load();
-  pthread_mutex_unlock(&lock);
-  return fault;
-}
+static void start_library(void) { my.start_library(0, 0, 0); }
+
+const char *afloat_mariadb_load(void) { return lazy_load("libmariadb.so.3", calls, start_library); }
 
 static long long milliseconds_now(void) {
   struct timespec now;

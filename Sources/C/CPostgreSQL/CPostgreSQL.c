@@ -1,8 +1,7 @@
 #include "CPostgreSQL.h"
+#include "../LazyLibrary.h"
 
-#include <dlfcn.h>
 #include <poll.h>
-#include <pthread.h>
 #include <string.h>
 #include <time.h>
 
@@ -34,44 +33,17 @@ static struct {
   void (*free)(void *);
 } pq;
 
-static const char *load(void) {
-  if (pq.free) return 0;
-  void *library = dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
-  if (!library) return dlerror();
-  struct {
-    void **place;
-    const char *name;
-  } calls[] = {
-      {(void **)&pq.connect, "PQconnectdb"},       {(void **)&pq.finish, "PQfinish"},
-      {(void **)&pq.status, "PQstatus"},           {(void **)&pq.error, "PQerrorMessage"},
-      {(void **)&pq.exec, "PQexec"},               {(void **)&pq.clear, "PQclear"},
-      {(void **)&pq.result_status, "PQresultStatus"}, {(void **)&pq.result_error, "PQresultErrorMessage"},
-      {(void **)&pq.rows, "PQntuples"},            {(void **)&pq.columns, "PQnfields"},
-      {(void **)&pq.value, "PQgetvalue"},          {(void **)&pq.is_null, "PQgetisnull"},
-      {(void **)&pq.error_field, "PQresultErrorField"},
-      {(void **)&pq.start, "PQconnectStartParams"}, {(void **)&pq.connect_more, "PQconnectPoll"},
-      {(void **)&pq.socket, "PQsocket"},           {(void **)&pq.send, "PQsendQuery"},
-      {(void **)&pq.consume, "PQconsumeInput"},    {(void **)&pq.is_busy, "PQisBusy"},
-      {(void **)&pq.result, "PQgetResult"},
-      {(void **)&pq.encrypt, "PQencryptPasswordConn"}, {(void **)&pq.free, "PQfreemem"},
-  };
-  for (unsigned index = 0; index < sizeof calls / sizeof *calls; index++) {
-    *calls[index].place = dlsym(library, calls[index].name);
-    if (*calls[index].place) continue;
-    pq.free = 0;
-    return dlerror();
-  }
-  return 0;
-}
+static const lazy_call calls[] = {
+  {&pq.connect, "PQconnectdb"}, {&pq.finish, "PQfinish"}, {&pq.status, "PQstatus"}, {&pq.error, "PQerrorMessage"},
+  {&pq.exec, "PQexec"}, {&pq.clear, "PQclear"}, {&pq.result_status, "PQresultStatus"},
+  {&pq.result_error, "PQresultErrorMessage"}, {&pq.rows, "PQntuples"}, {&pq.columns, "PQnfields"},
+  {&pq.value, "PQgetvalue"}, {&pq.is_null, "PQgetisnull"}, {&pq.error_field, "PQresultErrorField"},
+  {&pq.start, "PQconnectStartParams"}, {&pq.connect_more, "PQconnectPoll"}, {&pq.socket, "PQsocket"},
+  {&pq.send, "PQsendQuery"}, {&pq.consume, "PQconsumeInput"}, {&pq.is_busy, "PQisBusy"}, {&pq.result, "PQgetResult"},
+  {&pq.encrypt, "PQencryptPasswordConn"}, {&pq.free, "PQfreemem"}, {0},
+};
 
-// Without the lock, a thread on arm64 could see the last function's address before the others.
-const char *afloat_pq_load(void) {
-  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-  pthread_mutex_lock(&lock);
-  const char *fault = load();
-  pthread_mutex_unlock(&lock);
-  return fault;
-}
+const char *afloat_pq_load(void) { return lazy_load("libpq.so.5", calls, 0); }
 
 afloat_pq_connection *afloat_pq_connect(const char *settings) { return pq.connect(settings); }
 void afloat_pq_finish(afloat_pq_connection *connection) { pq.finish(connection); }
