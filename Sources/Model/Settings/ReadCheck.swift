@@ -18,34 +18,7 @@ extension Reader {
   private static let scriptExample = "/usr/local/bin/app-works"
 
   func check(_ field: Field) -> HealthCheckConfiguration? {
-    guard case .mapping(let pairs) = field.value.content else {
-      let kinds: KeyValuePairs<String, HealthCheckConfiguration.Kind> = [
-        "tcp": .tcp(send: [], expect: []), "none": .none,
-      ]
-      if let text = field.text, ["http", "script"].contains(text) {
-        let example = text == "http" ? "/healthz" : Self.scriptExample
-        add(field.position, "\(field.path): \(text) needs a path", "for instance {\(text): \(example)}")
-        return nil
-      }
-      if field.text == "udp" {
-        add(field.position, "\(field.path): udp needs a datagram to send", "for instance \(Self.udpShape)")
-        return nil
-      }
-      if field.text == "galera" { return galeraCheck(nil).map(HealthCheckConfiguration.init) }
-      if field.text == "dns" { return HealthCheckConfiguration(kind: .dns(name: nil)) }
-      if field.text == "grpc" { return HealthCheckConfiguration(kind: .grpc(service: "")) }
-      if let database = field.text.flatMap(HealthCheckConfiguration.Database.init) {
-        return HealthCheckConfiguration(kind: .database(database, user: nil))
-      }
-      if field.text == "tls" {
-        var check = HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
-        check.usesTLS = true
-        return check
-      }
-      return choice(field, kinds, besides: ["{http: /healthz}", "{script: PATH}"]).map {
-        HealthCheckConfiguration(kind: $0)
-      }
-    }
+    guard case .mapping(let pairs) = field.value.content else { return wordCheck(field) }
     let named = Self.kinds.filter { kind in pairs.contains { $0.key == kind } }
     // Keys of the other kinds are found below, with a better message than "unknown".
     let own = named.first == "http" ? ["http"] + Self.ofHTTP : named.isEmpty ? ["tcp"] : [named[0]]
@@ -53,23 +26,7 @@ extension Reader {
     guard
       let fields = self.fields(field, Keys(own + Self.timing + others + ["tls"]), shape: Self.checkShape)
     else { return nil }
-    if named.count > 1, let other = fields[named[1]] {
-      add(other.keyPosition, "\(field.path) is both \(named[0]) and \(named[1])", "keep one")
-    }
-    if named.first != "http" {
-      for key in Self.ofHTTP {
-        guard let option = fields[key] else { continue }
-        let remedy =
-          named.isEmpty
-          ? "add http: /healthz"
-          : ["tcp", "udp"].contains(named[0])
-            ? "remove it; a \(named[0]) check is written as `\(named[0]): {send: TEXT, expect: TEXT}`" : "remove it"
-        add(option.keyPosition, "\"\(key)\" is valid only in an http check", remedy)
-      }
-    }
-    if let name = named.first, ["script", "udp", "dns"].contains(name), let tls = fields["tls"] {
-      add(tls.keyPosition, "\"tls\" has no meaning in a \(name) check", "remove it")
-    }
+    refuseKeysOfOtherKinds(fields, named, in: field)
     // With `tls` alone, the check is the connection and its handshake.
     guard let name = named.first ?? fields["tls"].map({ _ in "tcp" }) else {
       let isExplained = Self.ofHTTP.contains { fields[$0] != nil }
@@ -112,6 +69,57 @@ extension Reader {
       add(timeout.position, "\(timeout.path) is so short that a dead host passes", "use 4s or more, or add udp.expect")
     }
     return check
+  }
+
+  /// As in `check: tcp`.
+  private func wordCheck(_ field: Field) -> HealthCheckConfiguration? {
+    let kinds: KeyValuePairs<String, HealthCheckConfiguration.Kind> = [
+      "tcp": .tcp(send: [], expect: []), "none": .none,
+    ]
+    if let text = field.text, ["http", "script"].contains(text) {
+      let example = text == "http" ? "/healthz" : Self.scriptExample
+      add(field.position, "\(field.path): \(text) needs a path", "for instance {\(text): \(example)}")
+      return nil
+    }
+    if field.text == "udp" {
+      add(field.position, "\(field.path): udp needs a datagram to send", "for instance \(Self.udpShape)")
+      return nil
+    }
+    if field.text == "galera" { return galeraCheck(nil).map(HealthCheckConfiguration.init) }
+    if field.text == "dns" { return HealthCheckConfiguration(kind: .dns(name: nil)) }
+    if field.text == "grpc" { return HealthCheckConfiguration(kind: .grpc(service: "")) }
+    if let database = field.text.flatMap(HealthCheckConfiguration.Database.init) {
+      return HealthCheckConfiguration(kind: .database(database, user: nil))
+    }
+    if field.text == "tls" {
+      var check = HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
+      check.usesTLS = true
+      return check
+    }
+    return choice(field, kinds, besides: ["{http: /healthz}", "{script: PATH}"]).map {
+      HealthCheckConfiguration(kind: $0)
+    }
+  }
+
+  /// `named` has the kinds of checks that the mapping names.
+  private func refuseKeysOfOtherKinds(_ fields: Fields, _ named: [String], in field: Field) {
+    if named.count > 1, let other = fields[named[1]] {
+      add(other.keyPosition, "\(field.path) is both \(named[0]) and \(named[1])", "keep one")
+    }
+    if named.first != "http" {
+      for key in Self.ofHTTP {
+        guard let option = fields[key] else { continue }
+        let remedy =
+          named.isEmpty
+          ? "add http: /healthz"
+          : ["tcp", "udp"].contains(named[0])
+            ? "remove it; a \(named[0]) check is written as `\(named[0]): {send: TEXT, expect: TEXT}`" : "remove it"
+        add(option.keyPosition, "\"\(key)\" is valid only in an http check", remedy)
+      }
+    }
+    if let name = named.first, ["script", "udp", "dns"].contains(name), let tls = fields["tls"] {
+      add(tls.keyPosition, "\"tls\" has no meaning in a \(name) check", "remove it")
+    }
   }
 
   private func checkHeaders(_ field: Field) -> [FieldText] {
