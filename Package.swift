@@ -250,7 +250,7 @@ let targets: [[Target]] = [
         "Agent",
         [
           "API", "APIModel", "AgentKit", "Control", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents",
-          "Health", "Kernel", "Probes", "TLS",
+          "Health", "Kernel", "Probes", "TLS", "WebAPI",
           "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),

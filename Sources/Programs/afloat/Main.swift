@@ -1,4 +1,4 @@
-// `afloat`: the agent, and the commands that talk to it. Under another name or a hidden command it is the child of a feature.
+// `afloat`: the agent, and the commands that talk to it. Under another name or a hidden command it is a child of the agent.
 
 internal import Agent
 internal import AgentKit
@@ -9,6 +9,7 @@ extension ConfigurationHistory: StoredConfigurations {}
 
 @main struct Afloat {
   static func main() async {
+    LoginProgram.runIfChild(CommandLine.arguments)
     for feature in features { feature.runIfChild(CommandLine.arguments) }
     let status = await AfloatCommand.run(
       arguments: Array(CommandLine.arguments.dropFirst()), openVoters: { try VotersRecovery.open(stateDirectory: $0) },

@@ -7,15 +7,24 @@ internal import Control
 internal import Glibc
 internal import Health
 internal import Kernel
-internal import Primitives
+package import Primitives
 
-struct LibraryLogin: Sendable {
+package struct LibraryLogin: Codable, Sendable {
+  /// The library's side of a login. It may come from another process, so only its excerpts are shown.
+  package enum Response: Codable, Sendable {
+    /// A line `name:value` for each row.
+    case rows([UInt8])
+    case error([UInt8])
+    /// This node lacks something for the login.
+    case notMade([UInt8])
+  }
+
   /// A server that sends more rows fails.
   private static let largestRowCount: Int = 8
 
   let login: DatabaseLogin
   let endpoint: Endpoint
-  let timeout: TimeSpan
+  package let timeout: TimeSpan
 
   private var user: String { login.user ?? "afloat" }
 
@@ -27,20 +36,31 @@ struct LibraryLogin: Sendable {
     }
   }
 
-  func run() -> CheckOutcome {
-    let isMySQL: Bool = login.database == .mysql
-    if let fault = isMySQL ? afloat_mariadb_load() : afloat_pq_load() {
-      return .notMade("\(String(cString: fault)) (install the package \(isMySQL ? "libmariadb3" : "libpq5"))")
-    }
+  /// `ask` is `ask()`, in this process or another one.
+  func run(_ ask: (LibraryLogin) -> Response) -> CheckOutcome {
     let started: Instant = Clock.monotonic
-    var rows: [UInt8] = []
-    let error: [UInt8]? = isMySQL ? askMySQL(&rows) : askPostgreSQL(&rows, by: started + timeout)
+    let response: Response = ask(self)
     let took: TimeSpan = Clock.monotonic - started
-    guard let error else { return role.outcome(of: rows[...], took: HealthProbe.words(took)) }
+    switch response {
+    case .rows(let rows): return role.outcome(of: rows[...], took: HealthProbe.words(took))
+    case .notMade(let cause): return .notMade(Excerpt.of(cause[...]))
     // The libraries' deadlines are rounded to milliseconds.
-    if took >= timeout - .milliseconds(2) { return .silence("no response within \(HealthProbe.words(timeout))") }
+    case .error where took >= timeout - .milliseconds(2):
+      return .silence("no response within \(HealthProbe.words(timeout))")
     // libpq adds lines with advice, and with its attempt without TLS.
-    return .failure(Excerpt.of(error.prefix { $0 != 10 }))
+    case .error(let error): return .failure(Excerpt.of(error.prefix { $0 != 10 }))
+    }
+  }
+
+  /// The library parses the server's bytes, so a privileged process must not call this.
+  package func ask() -> Response {
+    let isMySQL: Bool = login.database == .mysql
+    if let error = isMySQL ? afloat_mariadb_load() : afloat_pq_load() {
+      return .notMade(Self.bytes(error) + " (install the package \(isMySQL ? "libmariadb3" : "libpq5"))".utf8)
+    }
+    var rows: [UInt8] = []
+    let error: [UInt8]? = isMySQL ? askMySQL(&rows) : askPostgreSQL(&rows, by: Clock.monotonic + timeout)
+    return error.map(Response.error) ?? .rows(rows)
   }
 
   /// Returns the error.

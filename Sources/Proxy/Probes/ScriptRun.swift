@@ -145,8 +145,7 @@ final class ScriptRun: Sendable {
     state.withLock { $0.isOver = true }
   }
 
-  fileprivate func work(_ login: LibraryLogin) {
-    let outcome: CheckOutcome = login.run()
+  fileprivate func finish(with outcome: CheckOutcome) {
     state.withLock { $0.isOver = true }
     end(.checked(outcome))
   }
@@ -212,8 +211,10 @@ package final class ScriptRuns {
   private var runningCount = 0
   /// Until nothing is left of them: a process may be in the kernel's hands for a while.
   private var killed: [ScriptRun] = []
+  private let ask: @Sendable (LibraryLogin) -> LibraryLogin.Response
 
-  package init() {}
+  /// `ask` blocks a login's thread.
+  package init(ask: @escaping @Sendable (LibraryLogin) -> LibraryLogin.Response = { $0.ask() }) { self.ask = ask }
 
   package var hasRoom: Bool { runningCount < Self.largestCount }
   /// No script is started until some of those that were killed have ended.
@@ -229,7 +230,7 @@ package final class ScriptRuns {
 
   func start(_ login: LibraryLogin) throws(SystemError) -> ScriptRun {
     let run: ScriptRun = ScriptRun(try board.get())
-    try Threads.start("login") { run.work(login) }
+    try Threads.start("login") { [ask] in run.finish(with: login.run(ask)) }
     runningCount += 1
     return run
   }

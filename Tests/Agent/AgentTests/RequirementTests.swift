@@ -231,7 +231,9 @@ private final class Answers: @unchecked Sendable {
 
   private func watch() throws -> RequirementWatch {
     try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-    return try RequirementWatch(environment: ["PATH=/usr/bin:/bin", "WORD=hello"]) { [answers] in answers.add($0, $1) }
+    return try RequirementWatch(environment: ["PATH=/usr/bin:/bin", "WORD=hello"], user: "nobody") { [answers] in
+      answers.add($0, $1)
+    }
   }
 
   private func script(_ name: String, _ text: String) throws -> ScriptCheck {

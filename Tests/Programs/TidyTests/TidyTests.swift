@@ -83,6 +83,7 @@ import Testing
     "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
     "Agent": agentKit.union([
       "API", "Cryptography", "FirewallRules", "Fitness", "Gate", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire",
+      "WebAPI",
     ]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
     "ZoneFeature": agentKit.union(["Zone", "Fitness", "Intents", "Cryptography", "TLS"]),

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from lab import invariant, wait_until
+from lab.agent import keygen
 from support.proxy.tls_site import Site
 
 NOBODY = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups")
@@ -56,6 +57,23 @@ def conditions(site):
     return {one["code"] for one in site.agent.query("status")["conditions"] if one["severity"] != "warning"}
 
 
+def requiring(site, check):
+    """A cluster of one member, whose VIP requires this check of the backend."""
+    (site.folder / "key").write_text(keygen())
+    (site.folder / "key").chmod(0o600)
+    return (f"cluster: {{name: lab, interface: eth0, key: file:$dir/key, members: {{n1: {site.address}}}}}\n"
+            f"vips: {{db: {{addresses: [192.0.2.100/24], requires: [{{check: {{{check}, timeout: 5s, fall: 1}}, address: $b1}}]}}}}\n")
+
+
+def expect_vip(site, cause):
+    """An empty cause means that the member is eligible."""
+    def matches():
+        vip = site.agent.query("vips")[0]
+        return cause in (vip.get("ineligible") or "") if cause else vip["eligible"] == ["n1"]
+
+    wait_until(matches, 60, f"the requirement's result {cause!r}", every=0.2)
+
+
 def start_galera(site):
     options = ["/usr/sbin/mariadbd", "--no-defaults", "--skip-name-resolve", "--innodb-buffer-pool-size=8M",
                "--innodb-log-file-size=4M", "--innodb-use-native-aio=0", "--socket=socket", f"--tmpdir={site.folder}/data"]
@@ -79,11 +97,14 @@ def test_galera_and_mariadb(site):
 
     node, address = start_galera(site), site.backend.address
     site.start(configuration((3306,), galera='galera: {password: "file:$dir/password"}',
-                             mysql='mysql: {role: primary, password: "file:$dir/password"}', stranger="galera: yes"))
+                             mysql='mysql: {role: primary, password: "file:$dir/password"}', stranger="galera: yes")
+               + requiring(site, 'galera: {password: "file:$dir/password"}'))
     expect(site, "galera", "up synced")
     expect(site, "stranger", "down Access denied")
+    expect_vip(site, "")
     sql("set global wsrep_desync = on")
     expect(site, "galera", "down Donor/Desynced")
+    expect_vip(site, "Donor/Desynced")
     expect(site, "mysql", "up writable")
     sql("set global wsrep_desync = off, global read_only = on")
     expect(site, "mysql", "replica read-only")
@@ -97,8 +118,15 @@ def test_galera_and_mariadb(site):
     expect(site, "galera", "down outside the primary component")
     node.send_signal(signal.SIGSTOP)
     expect(site, "mysql", "down no response within 1 s")
+    # A hung server keeps the logins waiting, so their sockets show their users. `ss` leaves out the user root.
+    sockets = wait_until(lambda: (found := site.lan.nodes[0].run("ss", "-Htnpe", "state", "established", "dport", "3306").stdout)
+                         and "afloat-login" in found and found, 30, "the requirement's login", every=0.2)
+    with invariant():
+        assert all(" uid:" in line for line in sockets.splitlines()), sockets
+        assert "libmariadb" not in Path(f"/proc/{site.agent.pid}/maps").read_text()
     node.kill()
     expect(site, "mysql", "down Can't connect")
+    expect_vip(site, "Can't connect")
 
 
 def test_postgresql(site):

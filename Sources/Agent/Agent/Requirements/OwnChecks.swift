@@ -22,10 +22,12 @@ final class OwnChecks {
   }
 
   private let sockets: CheckSockets = CheckSockets()
-  private let threads: ScriptRuns = ScriptRuns()
+  private let threads: ScriptRuns
   private let memory: ProbeMemory = ProbeMemory()
   private var entries: [OwnCheck: Entry] = [:]
   private var lastToken: UInt64 = 0
+
+  init(user: String) { threads = ScriptRuns { LoginProgram.ask($0, as: user) } }
 
   var nextDue: Instant { entries.values.map(\.due).min() ?? .distantFuture }
 

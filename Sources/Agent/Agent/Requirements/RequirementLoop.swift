@@ -147,7 +147,7 @@ final class RequirementLoop {
       }
     }
     let own: [OwnCheck] = wanted.compactMap { if case .check(let check) = $0 { check } else { nil } }
-    if checks == nil, !own.isEmpty { checks = OwnChecks() }
+    if checks == nil, !own.isEmpty { checks = OwnChecks(user: watch.user) }
     checks?.adopt(own, now: now)
     lookAtInterfaces()
   }

@@ -21,6 +21,8 @@ package final class RequirementWatch: RequirementWatching {
 
   let wakeUp: WakeUp
   let environment: ProgramEnvironment
+  /// Logins to databases run as this user.
+  let user: String
   let answer: Answer
   private let mail = Mutex(Mail())
   private let ended = DispatchSemaphore(value: 0)
@@ -28,9 +30,10 @@ package final class RequirementWatch: RequirementWatching {
   private let fileQueue = DispatchQueue(label: "required files", attributes: .concurrent)
 
   /// Starts the thread. `answer` is called on it, when there is news.
-  package init(environment: ProgramEnvironment, answer: @escaping Answer) throws {
+  package init(environment: ProgramEnvironment, user: String, answer: @escaping Answer) throws {
     wakeUp = try WakeUp()
     self.environment = environment
+    self.user = user
     self.answer = answer
     try Threads.start("requirements") { [self] in
       do {

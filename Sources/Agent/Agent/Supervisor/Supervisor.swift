@@ -215,7 +215,7 @@ package final class Supervisor: ChildControls {
   package func showAdoption(_ adoption: APIAdoption?) { board.update { $0.adoption = adoption } }
   package func watchRequirements(_ answer: @escaping @Sendable (Requirement.Kind, RequirementAnswer) -> Void) throws
     -> any RequirementWatching
-  { try RequirementWatch(environment: plan.programEnvironment, answer: answer) }
+  { try RequirementWatch(environment: plan.programEnvironment, user: plan.user, answer: answer) }
 
   // MARK: Other plans, and moves
 

@@ -20,7 +20,8 @@ extension SupervisorLoop {
     let outside = requirements.outside
     if requirementWatch == nil, !outside.isEmpty {
       do {
-        requirementWatch = try RequirementWatch(environment: plan.programEnvironment) { [supervisor] kind, answer in
+        requirementWatch = try RequirementWatch(environment: plan.programEnvironment, user: plan.user) {
+          [supervisor] kind, answer in
           supervisor.post(.requirement(kind, answer))
         }
       } catch {
