@@ -51,9 +51,14 @@ package struct TopServer: Encodable, Equatable, Sendable {
   package var connections: Int
   package var failuresPerSecond: Double
   package var traffic: TopTraffic
+  /// See `APIServer.isReplica`.
+  package var isReplica: Bool
+  /// A server may be down by design, in a pool whose check selects a role.
+  package var hasFailed: Bool
 
   enum CodingKeys: String, CodingKey {
     case name, state, connections, traffic
+    case isReplica = "replica"
     case failuresPerSecond = "failures_per_s"
   }
 }
@@ -119,19 +124,25 @@ package struct TopFigures: Encodable, Equatable, Sendable {
     pools = later.pools.map { now in
       let before = earlier.pools.first { $0.name == now.name }
       let known = Dictionary((before?.servers ?? []).map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
+      let shown: APIPool? = status.pools.first { $0.name == now.name }
+      let replicas: Set<String> = Set((shown?.servers ?? []).filter(\.isReplica).map(\.name))
+      let expected: Set<String> = Set((shown?.servers ?? []).filter { $0.state == .down }.map(\.name))
+        .subtracting((shown?.failedServers ?? []).map(\.name))
       let servers = now.servers.map { now in
         let before = known[now.name]
         return TopServer(
           name: now.name, state: now.state, connections: now.connections,
           failuresPerSecond: rates.rate(before?.failures, now.failures),
-          traffic: rates.traffic(before?.traffic, now.traffic, rates.rate(before?.requests, now.requests)))
+          traffic: rates.traffic(before?.traffic, now.traffic, rates.rate(before?.requests, now.requests)),
+          isReplica: now.state == .down && replicas.contains(now.name),
+          hasFailed: now.state == .down && !expected.contains(now.name))
       }
       return TopPool(
         name: now.name, waiting: now.waiting, queuedPerSecond: rates.rate(before?.queued, now.queued),
         retriesPerSecond: rates.rate(before?.retries, now.retries),
         traffic: rates.traffic(
           before?.traffic, now.traffic, servers.reduce(0) { $0 + $1.traffic.requestsPerSecond }), servers: servers,
-        label: status.pools.first { $0.name == now.name }?.label)
+        label: shown?.label)
     }
     accessLogDroppedPerSecond = rates.rate(earlier.accessLog.dropped, later.accessLog.dropped)
   }

@@ -66,14 +66,16 @@ extension Views {
     for pool in pools {
       let failures = pool.servers.reduce(0) { $0 + $1.failuresPerSecond }
       let up = pool.servers.count { $0.state == .up || $0.state == .backup }
+      let isWhole: Bool = pool.servers.allSatisfy { [.good, nil].contains(Self.tone($0)) }
       add(
         pool.traffic, to: &table, Cell(pool.name, .strong),
-        Cell("\(up) of \(pool.servers.count) up", up == 0 ? .bad : up < pool.servers.count ? .warning : .good),
+        Cell("\(up) of \(pool.servers.count) up", up == 0 ? .bad : isWhole ? .good : .warning),
         connections: pool.servers.reduce(0) { $0 + $1.connections }, failures: failures,
         waiting: "\(pool.waiting)", retries: Self.rate(pool.retriesPerSecond))
       for server in shownServers(of: pool) {
         add(
-          server.traffic, to: &table, Cell("  \(server.name)"), Cell(server.state.rawValue, Self.tone(server.state)),
+          server.traffic, to: &table, Cell("  \(server.name)"),
+          Cell(server.isReplica ? "replica" : server.state.rawValue, Self.tone(server)),
           connections: server.connections, failures: server.failuresPerSecond, waiting: "", retries: "")
       }
     }
@@ -87,7 +89,7 @@ extension Views {
     guard pool.label != nil, pool.servers.count > Self.topRowCount else { return pool.servers }
     func rank(_ server: TopServer) -> (Double, Int, Double, Int) {
       let errors = server.failuresPerSecond + server.traffic.responsesPerSecond[4]
-      return (errors, server.state == .down ? 1 : 0, server.traffic.requestsPerSecond, server.connections)
+      return (errors, server.hasFailed ? 1 : 0, server.traffic.requestsPerSecond, server.connections)
     }
     return Array(pool.servers.sorted { rank($0) > rank($1) }.prefix(Self.topRowCount))
   }
@@ -109,10 +111,10 @@ extension Views {
 
   private func errors(_ perSecond: Double) -> Cell { Cell(Self.rate(perSecond), perSecond > 0 ? .bad : nil) }
 
-  private static func tone(_ state: ServerState) -> Style.Tone {
-    switch state {
+  private static func tone(_ server: TopServer) -> Style.Tone? {
+    switch server.state {
     case .up, .backup: .good
-    case .down: .bad
+    case .down: server.hasFailed ? .bad : nil
     case .starting, .drain, .maint: .warning
     }
   }

@@ -87,6 +87,20 @@ import Testing
     #expect(lines.contains { $0.hasPrefix("  s2         down") && $0.contains(#/- +- +-$/#) })
   }
 
+  @Test(arguments: [true, false]) func `shows a healthy replica as no failure`(isReplica: Bool) {
+    var (status, top) = (status, top)
+    var server = APIServer(
+      name: "s2", address: "192.0.2.22:6379", state: .down, weight: 100, connections: 0, requests: 0, failures: 0,
+      lastCheck: "", requestsPerSecond: 0)
+    server.exclusion = isReplica ? .replica : nil
+    status.pools = [APIPool(name: "app", servers: [server])]
+    let figures = figures(10, requests: 0, failed: 0, buckets: [])
+    top = TopFigures(status, from: figures, to: figures, time: top.time)
+    let text = Views(style: Style(isColoured: true), now: top.time).top(top)
+    #expect(text.contains("replica") == isReplica && text.contains("\u{1b}[31mdown") != isReplica)
+    #expect(text.contains("\u{1b}[32m1 of 2 up") == isReplica)
+  }
+
   @Test("a holder that others hear only is not painted as one that is heard") func hearsay() {
     var shown = top
     shown.vips[0].holderToldBy = "n2"
