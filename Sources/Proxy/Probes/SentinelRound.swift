@@ -30,7 +30,7 @@ final class SentinelRound {
   }
 
   func start(now: Instant) {
-    vote.own = nil
+    vote.beginRound()
     for index in probes.indices { vote.votes[index] = probes[index].start(now: now) }
   }
 

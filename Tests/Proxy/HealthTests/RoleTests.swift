@@ -62,6 +62,22 @@ private func bytes(_ text: String) -> ArraySlice<UInt8> { ArraySlice(text.utf8) 
     #expect((vote.outcome.map { "\($0)" } ?? "nil").hasPrefix(wanted))
   }
 
+  /// Each word is one check, as above. The last one has the verdict.
+  @Test(arguments: [
+    ("yyy. .nn.", "deposed"), ("yyy. xyyx .nn.", "deposed"), ("yyy. .ny.", "nil"), ("yyy. .nn. .nn.", "nil"),
+    ("ynn. yyn.", "failure"), ("ynn. yy..", "nil"), ("ynn. yyn. yyy. yyn.", "nil"),
+    ("ynn. yyn. yyn. yyn. yyn. yyn.", "nil"),
+  ])
+  func `wait for no dead host during a failover`(_ checks: String, _ wanted: String) {
+    let outcomes: [Character: CheckOutcome] = ["y": .success(""), "n": .deposed("b:1"), "x": .silence("no response")]
+    var vote = SentinelVote(sentinelCount: 3)
+    for replies in checks.split(separator: " ") {
+      vote.beginRound()
+      (vote.own, vote.votes) = (outcomes[replies.first!], replies.dropFirst().map { outcomes[$0] })
+    }
+    #expect((vote.outcome.map { "\($0)" } ?? "nil").hasPrefix(wanted))
+  }
+
   @Test func `take a server down at once for its role, and keep checking a replica`() {
     let now = Instant(nanoseconds: 0)
     for outcome in [CheckOutcome.replica("replica"), .deposed("deposed")] {
