@@ -13,6 +13,7 @@ from support.writers.site import writer_of
 
 PORT = 7000
 CHECK = "{redis: yes, every: 300ms, down: 300ms}"
+WITHOUT_LIBRARY = 'mount --bind /dev/null /usr/lib/*/libmariadb.so.3; exec "$@"'
 
 
 def start_server(host):
@@ -79,7 +80,12 @@ def test_three_voters_keep_one_writer(stage):
     assert n1.afloat("server", "db/a", "maint").returncode == 0
     name = wait_until(lambda: (found := writer_of(cluster.agents, "db")) != "a" and found, 30, "another writer")
     assert n1.afloat("server", "db/a", "ready").returncode == 0
+
+    # The writer survives a restart of all members. From here on, n3 is a witness.
     cluster.stop()
+    address = n3.host.address
+    for agent in cluster.agents:
+        agent.write(Path(agent.configuration).read_text().replace(f"n3: {address}", f"n3: {{address: {address}, role: witness}}"))
     cluster.start()
     expect(cluster.agents, name)
 
@@ -91,17 +97,21 @@ def test_three_voters_keep_one_writer(stage):
     assert writer_of(cluster.agents, "db") == name
     cluster.lan.heal()
 
-    # The minority ends its connections, and its new clients wait for the majority.
+    # The minority ends its connections, and its new clients wait for the majority. That majority needs the witness.
     wait_until(lambda: n1.server_states("db")[name] == "up", 30, "the writer's check")
     assert reached(connection := connect(n1)) == hosts[name].name
     cluster.lan.partition([n1.host], [n2.host, n3.host])
     wait_until(lambda: "it needs the vote of n2" in n1.afloat("status").stdout, 30, "the condition", every=0.3)
     with invariant():
         assert reached(connection) is None
+    other = next(one for one in "abc" if one != name)
+    wait_until(lambda: n2.afloat("move", "db", other).returncode == 0, 30, "a move by n2 and the witness", every=0.5)
+    assert reached(connect(n2)) == hosts[other].name
     with ThreadPoolExecutor() as threads:
         waiting = threads.submit(reached, connect(n1))
         cluster.lan.heal()
-        assert waiting.result() == hosts[name].name
+        with invariant():
+            assert waiting.result() == hosts[other].name
 
 
 def test_the_survivor_of_a_pair_decides_alone(stage):
@@ -123,12 +133,20 @@ def test_the_survivor_of_a_pair_decides_alone(stage):
     cluster.lan.restore(holder.host)
     expect(cluster.agents, "b")
 
+    # A renamed pool does not fail back.
+    for agent in cluster.agents:
+        agent.write(Path(agent.configuration).read_text().replace("pool: db", "pool: main").replace("pools: {db:", "pools: {main:"))
+        assert agent.afloat("reload").returncode == 0
+    assert wait_until(lambda: writer_of(cluster.agents, "main"), 30, "the renamed pool's writer", every=0.1) == "b"
 
-def test_a_standalone_node_drops_the_bytes_of_a_client_that_has_left():
+
+def test_a_standalone_node_drops_late_bytes_and_old_verdicts():
     """The writer has no check, so clients keep trying its closed port."""
     with Site() as site:
-        site.start(f'listeners: {{db: {{bind: ["*:{PORT}"], mode: tcp, pool: db}}}}\n'
-                   "pools: {db: {balance: one, servers: {a: $b1:6379}, check: none}}\n")
+        text = (f'listeners: {{db: {{bind: ["*:{PORT}"], mode: tcp, pool: db}}}}\n'
+                "pools: {db: {balance: one, servers: {a: $b1:6379}, check: none}}\n")
+        site.agent.launcher = ["unshare", "--mount", "sh", "-ec", WITHOUT_LIBRARY, "sh"]
+        site.start(text)
         expect([site.agent], "a")
         leaving, staying = (site.lan.client.connect(site.address, PORT, timeout=30) for _ in range(2))
         leaving.sendall(b"SET late 1\r\n")
@@ -139,3 +157,9 @@ def test_a_standalone_node_drops_the_bytes_of_a_client_that_has_left():
         assert reached(staying) == site.backend.name
         with invariant():
             assert site.backend.run("redis-cli", "exists", "late").stdout.strip() == "0"
+
+        # The last verdict must not outlive a check that can no longer be made, or it would outvote the other members.
+        site.reload(text.replace("check: none", "check: galera"))
+        wait_until(lambda: site.agent.server_states("db") == {"a": "down"}, 30, "the end of the last verdict", every=0.3)
+        assert "install the package libmariadb3" in site.agent.afloat("pools").stdout
+        assert reached(staying) is None

@@ -15,6 +15,9 @@ final class SharedPool {
 }
 
 struct RegisteredServer {
+  /// See `expiringPass`.
+  private static let longestUnchecked: TimeSpan = .seconds(5)
+
   var sharedPool: SharedPool
   var configuration: ServerConfiguration
   var health: HealthState
@@ -44,6 +47,8 @@ struct RegisteredServer {
   /// It has come with many others: that its first check succeeds is not told.
   var isOneOfMany = false
   var tally: CheckTally = CheckTally()
+  /// Since then, this node has lacked something for each of its checks.
+  var uncheckedSince: Instant?
 
   var pool: PoolConfiguration { sharedPool.configuration }
 
@@ -86,6 +91,17 @@ struct RegisteredServer {
     tally.note(
       probe.stage.result(hasPassed: hasPassed, isLate: now >= probe.deadline), status: probe.status,
       milliseconds: probe.elapsed(now: now).milliseconds, health.settings)
+  }
+
+  /// A check that cannot be made keeps the last verdict. But an old pass must not keep a writer, or outvote the other members.
+  mutating func expiringPass(_ outcome: CheckOutcome, now: Instant) -> CheckOutcome {
+    guard case .notMade(let cause?) = outcome, health.verdict == .up, pool.balance == .one else {
+      uncheckedSince = nil
+      return outcome
+    }
+    let since: Instant = uncheckedSince ?? now
+    uncheckedSince = since
+    return now - since < Self.longestUnchecked ? outcome : .deposed(cause)
   }
 
   /// Nil for a server without checks.

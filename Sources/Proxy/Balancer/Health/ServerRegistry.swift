@@ -267,9 +267,10 @@ struct ServerRegistry {
     return finish(index, outcome, now)
   }
 
-  private mutating func finish(_ index: Int, _ outcome: CheckOutcome, _ now: Instant) -> ServerChange? {
-    servers[index]?.endCheck(outcome, now: now)
-    note(outcome, now)
+  private mutating func finish(_ index: Int, _ found: CheckOutcome, _ now: Instant) -> ServerChange? {
+    servers[index]?.endCheck(found, now: now)
+    note(found, now)
+    let outcome: CheckOutcome = servers[index]?.expiringPass(found, now: now) ?? found
     servers[index]?.passedAt = if case .success = outcome { now } else { nil }
     if case .success = outcome, let place = servers[index]?.placeOfPool() { answeredAt[place] = now }
     defer { schedule(index) }
@@ -281,6 +282,7 @@ struct ServerRegistry {
       return ServerChange(index: index, cause: "it is still unreachable", isTold: false)
     }
     servers[index]?.applyPendingOrder()
+    if wasUp || change.verdict == .up { followSentinels(from: index, now) }
     // Checks that have seen it go down and come back know more than the failures before that.
     if change.verdict == .up { servers[index]?.traffic.restart() }
     defer { servers[index]?.isOneOfMany = false }
@@ -288,6 +290,16 @@ struct ServerRegistry {
     if case .replica = outcome { return ServerChange(index: index, cause: change.cause, isTold: wasUp) }
     let isTold = change.verdict != .up || servers[index].map { !$0.isOneOfMany && !$0.isSilent } == true
     return ServerChange(index: index, cause: change.cause, isTold: isTold)
+  }
+
+  /// One master's end is the next one's beginning, so the other servers' checks start anew.
+  private mutating func followSentinels(from index: Int, _ now: Instant) {
+    guard let server: RegisteredServer = servers[index], server.pool.check.login?.sentinels != nil else { return }
+    for other in pools[server.poolPlace] where other != index && servers[other]?.health.verdict != .unknown {
+      servers[other]?.probe.close()
+      servers[other]?.health.checkNow(now)
+      schedule(other)
+    }
   }
 
   /// These have come together.

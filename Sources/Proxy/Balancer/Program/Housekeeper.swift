@@ -303,6 +303,8 @@ struct Housekeeper: ~Copyable {
       // A replica keeps serving its sessions while its agent restarts, but a former leader does not.
       let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService?.role == .leader
       if server.pool.onDown == .reset, isDown || server.isStale { post(.resetTunnels(ServerSlot(change.index))) }
+      // The agent chooses the next writer by the status, and clients wait for that.
+      if server.pool.balance == .one { nextStatus = now }
       if !change.isTold { continue }
       report(
         .serverChanged(

@@ -36,6 +36,11 @@ extension Worker {
     }
     let (server, cause) = chooseWithStandIns(client)
     if !cause.isFull { return leadOn(index, client, server, cause) }
+    if snapshot.pools[pool].terms.hasOneWriter {
+      // Its attempts to connect count against the queue's timeout.
+      client.pointee.waitingSince = client.pointee.exchange.notes.began
+      counters.pools[pool].queued.increase()
+    }
     if !enqueue(index, client, forCookieServer: cause == .cookieFull) { queueIsFull(index, client) }
   }
 }

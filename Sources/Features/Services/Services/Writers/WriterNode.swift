@@ -14,6 +14,8 @@ package struct WriterNode: Sendable {
   package static let freshFor: TimeSpan = .seconds(1)
   /// Voters with opposite views change the writer at most this often.
   package static let settlingTime: TimeSpan = .seconds(1)
+  /// The caller sends `stored` after this time at the latest, because a slow disk must not hold up the clients.
+  package static let storeTimeout: TimeSpan = .milliseconds(100)
   /// After 5 s without a verdict, a server counts as down here. The check may lack its password or library for good.
   package static let longestUnknownTickCount: Int = 20
 
@@ -107,7 +109,7 @@ package struct WriterNode: Sendable {
       // A member that has just started or returned should not wait for the next tick.
       isDue = !isFresh(sender, now) || heard[sender]?.report.request?.life != report.request?.life
       hear(report, from: sender, now, &effects)
-    case .stored(let term): storedTerm = term
+    case .stored(let term): if term == record?.term { storedTerm = term }
     case .fenced: isFenced = true
     case .move(let server):
       if server != record?.server, obstacle(toMoveTo: server, view, now: now) == nil {

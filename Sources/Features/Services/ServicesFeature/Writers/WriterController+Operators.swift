@@ -98,7 +98,9 @@ extension WriterController: WriterControl {
       try await Task.sleep(for: Self.pollInterval)
     }
     throw Refusal(
-      .unavailable, "the voters have not confirmed \(request.to) as the writer of \(pool.name) (see afloat status)")
+      .unavailable,
+      "the voters have not confirmed \(request.to) as the writer of \(pool.name), but the move may still happen "
+        + "when they reach this node (see afloat status)")
   }
 
   private func admit(_ pool: PoolConfiguration, _ name: String) throws(Refusal) -> (address: String, former: String?) {

@@ -111,17 +111,24 @@ final class WriterController: AgentPart {
     state.withLock { state in
       let (around, now): (WriterSurroundings, Instant) = (WriterSurroundings(context), Clock.boot)
       let before: [String: Pool] = exchange(&state.pools, with: [:])
+      let former: [String: WriterRecord] = isStart ? stored : before.compactMapValues(\.node.record)
+      let gone: [String] = former.keys.filter { name in !wanted.contains { $0.name == name } }.sorted()
       for pool in wanted {
+        // A renamed pool keeps its writer.
+        let inherited: WriterRecord? = gone.compactMap { former[$0] }.first {
+          pool.servers.map(\.authority).contains($0.server)
+        }
         let node: WriterNode =
           before[pool.name]?.node
           ?? WriterNode(
-            me: context.plan.node, members: around.members, stored: stored[pool.name], life: .random(in: 0 ... .max),
+            me: context.plan.node, members: around.members, stored: stored[pool.name] ?? inherited,
+            life: .random(in: 0 ... .max),
             now: now)
         state.pools[pool.name] = Pool(configuration: pool, node: node, leasedAt: before[pool.name]?.leasedAt ?? now)
       }
       state.serial += 1
       order(&state, around, isRepeated: true)
-      if before.keys.contains(where: { state.pools[$0] == nil }) { save(state.pools) }
+      if !gone.isEmpty { save(state.pools) }
       if wanted.isEmpty { for task in exchange(&state.tasks, with: []) { task.cancel() } }
       if !wanted.isEmpty, state.tasks.isEmpty { state.tasks = makeTasks() }
     }

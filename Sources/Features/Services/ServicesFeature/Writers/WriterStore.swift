@@ -4,6 +4,7 @@
 internal import AgentKit
 internal import Dispatch
 internal import Kernel
+internal import Primitives
 internal import Services
 internal import Synchronization
 
@@ -27,8 +28,10 @@ final class WriterStore: Sendable {
   /// Nil while writes succeed.
   var error: String? { lastError.withLock { $0 } }
 
-  /// `done` follows a failed write too, because a full disk must not stop a failover.
+  /// `done` may run twice. It also follows a failed or slow write, because a full or hung disk must not stop a failover.
   func write(_ records: [String: WriterRecord], done: @escaping @Sendable ([String: WriterRecord]) -> Void) {
+    let timeout: DispatchTimeInterval = .milliseconds(Int(WriterNode.storeTimeout.milliseconds))
+    DispatchQueue.global().asyncAfter(deadline: .now() + timeout) { done(records) }
     guard pending.withLock({ exchange(&$0, with: records) == nil }) else { return }
     queue.async { [self] in
       guard let newest: [String: WriterRecord] = pending.withLock({ $0.take() }) else { return }
