@@ -99,7 +99,7 @@ extension Reader {
     if let passive = fields["passive"] { pool.passive = self.passive(passive) }
     if let queue = fields["queue"] { pool.queue = self.queue(queue) }
     if let fallback = fields["when_all_down"] { pool.whenAllDown = whenAllDown(fallback, of: name, &references) }
-    if balance == .one { completeWriterPool(&pool, fields) }
+    if balance == .one { completeWriterPool(&pool, fields, references) }
     return pool
   }
 

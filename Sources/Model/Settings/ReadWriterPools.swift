@@ -9,7 +9,7 @@ extension Reader {
   /// A former master acknowledges writes until a check learns of its successor, and those writes are lost.
   private static let sentinelInterval: TimeSpan = .milliseconds(250)
 
-  func completeWriterPool(_ pool: inout PoolConfiguration, _ fields: Fields) {
+  func completeWriterPool(_ pool: inout PoolConfiguration, _ fields: Fields, _ references: References) {
     func refuse(_ field: Field?, _ cause: String, _ remedy: String = "remove it") {
       if let field { add(field.keyPosition, "\(field.path) cannot be used with `balance: one`: \(cause)", remedy) }
     }
@@ -22,6 +22,12 @@ extension Reader {
     }
     for server in pool.servers where server.site != nil {
       refuse(fields["servers"]?[server.name]?["site"], "all members of the cluster share the writer")
+    }
+    let isLocal: Bool = pool.servers.contains { $0.endpoint.address.isLoopback || $0.hostName == "localhost" }
+    if isLocal, pool.servers.allSatisfy({ $0.member == nil }), references.members.count > 1 {
+      refuse(
+        fields["servers"], "a loopback address is another server on each member",
+        "write the servers' own addresses, or {members: yes, port: PORT}")
     }
     if pool.affinity != .none { refuse(fields["affinity"], "all clients get the same server") }
     if pool.slowStart > .zero { refuse(fields["slow_start"], "the writer gets all clients at once") }
@@ -46,12 +52,21 @@ extension Reader {
 }
 
 extension Configuration {
-  /// The servers may be each site's own, so this is no error.
+  /// The servers may be each site's own, and each pool may serve other tables, so these are no errors.
   var writerAdvice: [String] {
-    guard dns?.sites.count ?? 0 > 1, cluster?.spansSites != true else { return [] }
-    return pools.filter { $0.balance == .one }.map {
-      "pool \($0.name): each site chooses its own writer, so servers that several sites use may get two "
-        + "(give each site its own servers, or let one cluster span the sites)"
+    let writers: [PoolConfiguration] = pools.filter { $0.balance == .one }
+    let shared: [String] = writers.enumerated().compactMap { place, pool in
+      let own: Set<String> = Set(pool.servers.map(\.authority))
+      return writers[..<place].first { !own.isDisjoint(with: $0.servers.map(\.authority)) }.map {
+        "pools \($0.name) and \(pool.name) share servers, but choose a writer each "
+          + "(let all listeners that write the same data use one pool)"
+      }
     }
+    guard dns?.sites.count ?? 0 > 1, cluster?.spansSites != true else { return shared }
+    return shared
+      + writers.map {
+        "pool \($0.name): each site chooses its own writer, so servers that several sites use may get two "
+          + "(give each site its own servers, or let one cluster span the sites)"
+      }
   }
 }

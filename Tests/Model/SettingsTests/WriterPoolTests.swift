@@ -44,6 +44,22 @@ import Testing
     #expect(configuration.advice.contains { $0.contains("each site chooses its own writer") })
   }
 
+  @Test(arguments: [("192.0.2.21", true), ("192.0.2.22", false)])
+  func `warn of two pools with one server`(_ address: String, _ warns: Bool) throws {
+    let text = file("check: tcp").replacing(
+      "{servers: {a: '192.0.2.9:1'}}", with: "{balance: one, servers: {b: '\(address):6379'}}")
+    let configuration = try Configuration.parse(Array(text.utf8), file: "/afloat.yaml")
+    #expect(configuration.advice.contains { $0.contains("pools db and other share servers") } == warns)
+  }
+
+  @Test(arguments: ["127.0.0.1:3306", "[::1]:3306", "localhost:3306"])
+  func `refuse a loopback server only in a cluster`(_ address: String) {
+    let cluster = "cluster: {name: lab, interface: eth0, key: 'file:key', members: {n1: 192.0.2.11, n2: 192.0.2.12}}\n"
+    let text = file("check: tcp", servers: "{a: '\(address)'}")
+    #expect(errors(cluster + text).joined().contains("another server on each member"))
+    #expect((try? Configuration.parse(Array(text.utf8), file: "/afloat.yaml")) != nil)
+  }
+
   @Test func `give a witness the check's password`() throws {
     let members = "{n1: 192.0.2.11, n2: 192.0.2.12, w: {address: 192.0.2.13, role: witness}}"
     let text =
