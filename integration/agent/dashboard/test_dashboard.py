@@ -33,7 +33,8 @@ def site():
         cluster = Cluster(
             lan, backends, heartbeat="100ms", vip_options={"prefer": "[n2, n3, n1]"}, cluster={"paths": "report"},
             listener='{bind: ["*:80"], pool: app}', listeners=['  shop: {bind: ["*:81"], pool: shop}'],
-            pools=[f"  shop: {{servers: {{b2: {backends[1].address}}}, check: tcp}}"],
+            pools=[f"  shop: {{servers: {{b2: {backends[1].address}}}, check: tcp}}",
+                   f"  store: {{balance: one, servers: {{first: {backends[0].address}}}, check: none}}"],
             extra=[dashboard.section(), "services:", f"  queue: {{run: {{{hooks}, demote_timeout: 1s}}, ports: [5672], lease: 1s}}"])
         cluster.token = dashboard.write_token(cluster.agents)
         succeeded(cluster["n1"].afloat("check", cluster["n1"].configuration))
@@ -72,6 +73,8 @@ def test_a_calm_cluster_shows_the_traffic_and_the_takeover_of_another_node(page)
     page.wait_for("h1", "OK")
     page.wait_for(".pool dl", " ms")
     wait_until(lambda: 80 < float(page.text(".pool dd")) < 160, 20, "the client's rate", every=0.5)
+    page.wait_for("#pools", "writer first")
+    assert "because it is the pool's first choice" in page.text("#pools")
     assert not page.text("#sites") and not page.text("#names")
     page.inspect("calm-light")
     page.inspect("calm-phone-dark", PHONE, "dark")

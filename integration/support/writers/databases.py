@@ -1,5 +1,6 @@
 """Debian's Galera and Redis with Sentinel, with one server on each node of a lab."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -180,7 +181,13 @@ class Redis:
                 and [(one["flags"], one["master-link-status"]) for one in replicas] == [("slave", "ok")] * 6)
 
     def fail_over(self, host: Host) -> None:
-        self._local(host, "sentinel").execute_command("SENTINEL", "FAILOVER", "mymaster")
+        def is_accepted() -> bool:
+            # A Sentinel refuses while its last news of the replicas is too old.
+            with contextlib.suppress(redis.ResponseError):
+                return bool(self._local(host, "sentinel").execute_command("SENTINEL", "FAILOVER", "mymaster"))
+            return False
+
+        wait_until(is_accepted, 30, f"a failover by the Sentinel on {host.name}", every=0.5)
 
     def keys(self) -> set[str]:
         (master,) = (one for one in (self._local(host, "redis") for host in self.lan.nodes) if one.role()[0] == "master")

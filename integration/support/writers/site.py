@@ -138,6 +138,16 @@ class Site:
         done = agent.afloat(*words, timeout=120)
         assert done.returncode == 0, f"afloat {' '.join(words)}: {done.stdout}{done.stderr}"
 
+    def _repeat(self, agent: Agent, *words: str, statuses: tuple[int, ...] = (0,)) -> None:
+        """The preflight may refuse for a moment after the last fault."""
+        def is_done() -> bool:
+            done = agent.afloat(*words, timeout=120)
+            if done.returncode not in statuses:
+                print(f"afloat {' '.join(words)}: {done.stderr.strip()}", flush=True)
+            return done.returncode in statuses
+
+        wait_until(is_done, 60, f"afloat {' '.join(words)}", every=1)
+
     # The faults. Each takes the node that it hits, and ends with a whole cluster.
 
     def power_cut(self, agent: Agent) -> None:
@@ -150,6 +160,8 @@ class Site:
                 for pid in filter(None, pids):
                     os.kill(pid, number)
             agent.kill()
+            if haproxy:
+                haproxy.wait(10)
             self.database.kill(agent.host)
             agent.host.lose_network()
             # The outage outlasts the orphaned sockets, and Galera's wait for a missing node.
@@ -185,9 +197,9 @@ class Site:
         if isinstance(self.database, Redis) and agent is self.writer():
             self.move_writer(agent)
         with self._episode("drain", agent) as episode:
-            # The VIP's client never leaves by itself.
-            agent.afloat("drain", agent.name, "--deadline", "2s", timeout=120)
-            assert agent.server_states(self.database.pool)[agent.name] == "drain"
+            # The VIP's client never leaves by itself, so the drain may end with status 4.
+            self._repeat(agent, "drain", agent.name, "--deadline", "2s", statuses=(0, 4))
+            wait_until(lambda: agent.server_states(self.database.pool).get(agent.name) == "drain", 30, "the drained server", every=0.1)
             self._recover(episode, agent, is_gone=False)
             self._command(agent, "undrain", agent.name)
 
@@ -195,7 +207,7 @@ class Site:
         with self._episode("move_vip", agent) as episode:
             former, holder = self.writer(), self.cluster.wait_for_holder()
             target = agent if agent is not holder else next(one for one in self.cluster.agents if one is not holder)
-            wait_until(lambda: agent.afloat("move", "web", target.name).returncode == 0, 60, "the move of the VIP", every=1)
+            self._repeat(agent, "move", "web", target.name)
             self._await_writes()
             episode.recovered = time.time()
             assert self.writer() is former
