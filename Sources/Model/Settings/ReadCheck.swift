@@ -171,6 +171,8 @@ extension Reader {
       check.fast = span
     }
     if let port = integer(fields["port"], 1...65_535) { check.port = UInt16(port) }
+    // A replica fails for a moment before its promotion, and the pool has no server until its next check.
+    if check.login?.role == .primary { check.down = min(check.down, check.every) }
     if let span = duration(fields["down"], range, example: "5s") { check.down = span }
   }
 

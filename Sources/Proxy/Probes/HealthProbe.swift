@@ -120,6 +120,7 @@ package struct HealthProbe {
   package func asks(as other: HealthProbe) -> Bool {
     message == other.message && steps == other.steps && proxyHeader == other.proxyHeader && tls == other.tls
       && defaultTLS == other.defaultTLS && speaksHTTP2 == other.speaksHTTP2
+      && sentinels?.question == other.sentinels?.question
   }
 
   package var isRunning: Bool { place >= 0 || run != nil }

@@ -6,6 +6,7 @@ internal import Kernel
 internal import Primitives
 
 final class SentinelRound {
+  let question: RedisQuestion
   private var probes: [HealthProbe]
   private var vote: SentinelVote
 
@@ -19,6 +20,7 @@ final class SentinelRound {
     let question: RedisQuestion = RedisQuestion(
       .master(sentinels.master, hosts: hosts, port: pool.check.port ?? server.endpoint.port),
       password: sentinels.password?.text)
+    self.question = question
     var asking: PoolConfiguration = pool
     (asking.check.kind, asking.check.port, asking.check.usesTLS) = (.login(DatabaseLogin(.redis)), nil, tls != nil)
     probes = sentinels.endpoints.map { endpoint in

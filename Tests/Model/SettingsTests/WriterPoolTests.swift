@@ -36,6 +36,12 @@ import Testing
     #expect(pool.queue.timeout == .seconds(30))
   }
 
+  @Test(arguments: [("{redis: {role: primary}}", 2), ("{redis: {role: primary}, down: 9s}", 9), ("redis", 5)])
+  func `keep checking a server that may be promoted`(_ check: String, _ seconds: Int64) throws {
+    let pool = try Configuration.parse(Array(file("check: \(check)").utf8), file: "/afloat.yaml").pools[0]
+    #expect(pool.check.down == .seconds(seconds))
+  }
+
   @Test func `warn that separate sites choose a writer each`() throws {
     let sites =
       "sites: {a: 192.0.2.100, b: 198.51.100.100}\n"

@@ -11,6 +11,7 @@ import Testing
   }
 
   @Test(arguments: WriterNode.Fault.allCases) func `finds a planted fault`(fault: WriterNode.Fault) {
-    #expect((1...5_000).contains { WriterSimulation(seed: $0, fault: fault).violation != nil })
+    let seed = (1...5_000).first { WriterSimulation(seed: $0, fault: fault).violation?.contains("forwards to") == true }
+    #expect(seed.map { WriterSimulation(seed: $0).violation == nil } == true)
   }
 }

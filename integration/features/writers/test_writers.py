@@ -144,7 +144,7 @@ def test_a_standalone_node_drops_late_bytes_and_old_verdicts():
     """The writer has no check, so clients keep trying its closed port."""
     with Site() as site:
         text = (f'listeners: {{db: {{bind: ["*:{PORT}"], mode: tcp, pool: db}}}}\n'
-                "pools: {db: {balance: one, servers: {a: $b1:6379}, check: none}}\n")
+                "pools: {db: {balance: one, servers: {a: $b1:6379, b: $b1:6380, c: $b1:6381}, check: none}}\n")
         site.agent.launcher = ["unshare", "--mount", "sh", "-ec", WITHOUT_LIBRARY, "sh"]
         site.start(text)
         expect([site.agent], "a")
@@ -160,6 +160,6 @@ def test_a_standalone_node_drops_late_bytes_and_old_verdicts():
 
         # The last verdict must not outlive a check that can no longer be made, or it would outvote the other members.
         site.reload(text.replace("check: none", "check: galera"))
-        wait_until(lambda: site.agent.server_states("db") == {"a": "down"}, 30, "the end of the last verdict", every=0.3)
-        assert "install the package libmariadb3" in site.agent.afloat("pools").stdout
-        assert reached(staying) is None
+        wait_until(lambda: set(site.agent.server_states("db").values()) == {"starting"}, 30, "the end of the last passes", every=0.3)
+        assert "install the package libmariadb3" in site.agent.afloat("status").stdout
+        assert reached(staying) == site.backend.name and writer_of([site.agent], "db") == "a"

@@ -78,8 +78,10 @@ final class OwnChecks {
   }
 
   private func store(_ entry: consuming Entry, of check: OwnCheck, _ outcome: CheckOutcome?, _ now: Instant) {
-    if let outcome {
+    if var outcome {
       entry.probe.close()
+      // As for a script that cannot be started, an earlier pass must not keep the VIP here.
+      if case .notMade(let cause?) = outcome { outcome = .failure(cause) }
       _ = entry.health.handle(outcome, now: now)
     }
     entries[check] = entry

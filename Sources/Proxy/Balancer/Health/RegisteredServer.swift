@@ -15,9 +15,6 @@ final class SharedPool {
 }
 
 struct RegisteredServer {
-  /// See `expiringPass`.
-  private static let longestUnchecked: TimeSpan = .seconds(5)
-
   var sharedPool: SharedPool
   var configuration: ServerConfiguration
   var health: HealthState
@@ -47,8 +44,8 @@ struct RegisteredServer {
   /// It has come with many others: that its first check succeeds is not told.
   var isOneOfMany = false
   var tally: CheckTally = CheckTally()
-  /// Since then, this node has lacked something for each of its checks.
-  var uncheckedSince: Instant?
+  /// Its pool has `balance: one`, and this node could not make the pool's last check. So its last pass is no vote.
+  var isUnchecked: Bool = false
 
   var pool: PoolConfiguration { sharedPool.configuration }
 
@@ -91,17 +88,6 @@ struct RegisteredServer {
     tally.note(
       probe.stage.result(hasPassed: hasPassed, isLate: now >= probe.deadline), status: probe.status,
       milliseconds: probe.elapsed(now: now).milliseconds, health.settings)
-  }
-
-  /// A check that cannot be made keeps the last verdict. But an old pass must not keep a writer, or outvote the other members.
-  mutating func expiringPass(_ outcome: CheckOutcome, now: Instant) -> CheckOutcome {
-    guard case .notMade(let cause?) = outcome, health.verdict == .up, pool.balance == .one else {
-      uncheckedSince = nil
-      return outcome
-    }
-    let since: Instant = uncheckedSince ?? now
-    uncheckedSince = since
-    return now - since < Self.longestUnchecked ? outcome : .deposed(cause)
   }
 
   /// Nil for a server without checks.
@@ -160,7 +146,7 @@ struct RegisteredServer {
     case (.maint, _): .maint
     case (.drain, _): .drain
     case (.ready, .unknown): .starting
-    case (.ready, .up): pendingOrder == nil ? .up : .starting
+    case (.ready, .up): pendingOrder == nil && (!isUnchecked || pool.check.kind.isNone) ? .up : .starting
     case (.ready, .down): .down
     }
   }

@@ -267,10 +267,10 @@ struct ServerRegistry {
     return finish(index, outcome, now)
   }
 
-  private mutating func finish(_ index: Int, _ found: CheckOutcome, _ now: Instant) -> ServerChange? {
-    servers[index]?.endCheck(found, now: now)
-    note(found, now)
-    let outcome: CheckOutcome = servers[index]?.expiringPass(found, now: now) ?? found
+  private mutating func finish(_ index: Int, _ outcome: CheckOutcome, _ now: Instant) -> ServerChange? {
+    servers[index]?.endCheck(outcome, now: now)
+    note(outcome, now)
+    markUnchecked(poolOf: index, by: outcome)
     servers[index]?.passedAt = if case .success = outcome { now } else { nil }
     if case .success = outcome, let place = servers[index]?.placeOfPool() { answeredAt[place] = now }
     defer { schedule(index) }
@@ -290,6 +290,13 @@ struct ServerRegistry {
     if case .replica = outcome { return ServerChange(index: index, cause: change.cause, isTold: wasUp) }
     let isTold = change.verdict != .up || servers[index].map { !$0.isOneOfMany && !$0.isSilent } == true
     return ServerChange(index: index, cause: change.cause, isTold: isTold)
+  }
+
+  /// All servers change in one step, or the one that kept its pass longest would become the writer.
+  private mutating func markUnchecked(poolOf index: Int, by outcome: CheckOutcome) {
+    let isUnchecked: Bool = if case .notMade = outcome { servers[index]?.pool.balance == .one } else { false }
+    guard servers[index]?.isUnchecked != isUnchecked, let place: Int = servers[index]?.placeOfPool() else { return }
+    for slot in pools[place] { servers[slot]?.isUnchecked = isUnchecked }
   }
 
   /// One master's end is the next one's beginning, so the other servers' checks start anew.

@@ -36,11 +36,10 @@ extension Worker {
     }
     let (server, cause) = chooseWithStandIns(client)
     if !cause.isFull { return leadOn(index, client, server, cause) }
-    if snapshot.pools[pool].terms.hasOneWriter {
-      // Its attempts to connect count against the queue's timeout.
-      client.pointee.waitingSince = client.pointee.exchange.notes.began
-      counters.pools[pool].queued.increase()
-    }
-    if !enqueue(index, client, forCookieServer: cause == .cookieFull) { queueIsFull(index, client) }
+    // The attempts to connect to a writer count against the queue's timeout.
+    let hasWaited: Bool = snapshot.pools[pool].terms.hasOneWriter
+    if hasWaited { client.pointee.waitingSince = client.pointee.exchange.notes.began }
+    guard enqueue(index, client, forCookieServer: cause == .cookieFull) else { return queueIsFull(index, client) }
+    if hasWaited { counters.pools[pool].queued.increase() }
   }
 }

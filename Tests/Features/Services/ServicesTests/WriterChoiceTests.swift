@@ -62,6 +62,20 @@ import Testing
     #expect(writer(after: ["uuu", "uuu", "ddd"], from: nil) == "a")
   }
 
+  @Test func `ends with one server when two records have the same term`() {
+    let now = Instant(nanoseconds: 0)
+    let view = WriterNode.View(granters: VoterLists(names), voters: names, servers: [], unixMilliseconds: 0)
+    var nodes = zip(names, ["a", "b"]).map { name, server in
+      let record = WriterRecord(term: Term(counter: 1, node: names[0]), server: server, cause: "", unixMilliseconds: 0)
+      return WriterNode(me: name, members: Array(names.prefix(2)), stored: record, life: 1, now: now)
+    }
+    for (receiver, sender) in [(1, 0), (0, 1)] {
+      let event = WriterNode.Event.report(nodes[sender].report(for: names[receiver]), from: names[sender])
+      _ = nodes[receiver].handle(event, view, now: now)
+    }
+    #expect(nodes.map(\.record?.server) == ["b", "b"])
+  }
+
   @Test func `waits for the first checks, and then goes by the file's order`() {
     #expect(writer(after: ["?uu", "uuu"], from: nil) == nil)
     #expect(writer(after: ["uuu", "uuu"], from: nil) == "a")

@@ -179,12 +179,15 @@ package struct WriterNode: Sendable {
   }
 
   private mutating func hear(_ report: WriterReport, from sender: NodeName, _ now: Instant, _ effects: inout [Effect]) {
-    if let newer: WriterRecord = report.record, record.map({ $0.term < newer.term }) ?? true {
+    // A proposer that has lost its last record may use that term again, so the server breaks a tie.
+    if let newer: WriterRecord = report.record,
+      record.map({ ($0.term, $0.server) < (newer.term, newer.server) }) ?? true
+    {
       adopt(newer, now, &effects)
     }
     heard[sender] = Heard(report: report, at: now)
     if report.request != nil { promises[sender] = now + Self.promise }
-    guard let term: Term = record?.term, report.record?.term == term else { return }
+    guard let record, report.record?.term == record.term, report.record?.server == record.server else { return }
     if report.isFenced { formerPromises[sender] = nil }
     if let grant: WriterReport.Request = report.grant, grant.life == life { grants[sender] = grant.sentAt + Self.lease }
   }

@@ -14,11 +14,15 @@ final class WriterStore: Sendable {
     var pools: [String: WriterRecord]
   }
 
+  /// A write that takes longer counts as an error.
+  private static let longestWrite: TimeSpan = .seconds(5)
+
   private let file: StateFile<Contents>
   private let queue: DispatchQueue = DispatchQueue(label: "writers")
   /// The newest records that wait for the disk; earlier ones are skipped.
   private let pending: Mutex<[String: WriterRecord]?> = Mutex(nil)
   private let lastError: Mutex<String?> = Mutex(nil)
+  private let writingSince: Mutex<Instant?> = Mutex(nil)
 
   init(directory: String) { file = StateFile("\(directory)/writers.json", onDamage: .reset, limit: 1 << 20, format: 1) }
 
@@ -26,7 +30,10 @@ final class WriterStore: Sendable {
   func read() -> [String: WriterRecord] { (try? file.read())?.value?.pools ?? [:] }
 
   /// Nil while writes succeed.
-  var error: String? { lastError.withLock { $0 } }
+  var error: String? {
+    let hangs: Bool = writingSince.withLock { $0.map { Clock.monotonic - $0 > Self.longestWrite } ?? false }
+    return hangs ? "the state directory's disk does not finish a write" : lastError.withLock { $0 }
+  }
 
   /// `done` may run twice. It also follows a failed or slow write, because a full or hung disk must not stop a failover.
   func write(_ records: [String: WriterRecord], done: @escaping @Sendable ([String: WriterRecord]) -> Void) {
@@ -35,6 +42,8 @@ final class WriterStore: Sendable {
     guard pending.withLock({ exchange(&$0, with: records) == nil }) else { return }
     queue.async { [self] in
       guard let newest: [String: WriterRecord] = pending.withLock({ $0.take() }) else { return }
+      writingSince.withLock { $0 = Clock.monotonic }
+      defer { writingSince.withLock { $0 = nil } }
       do {
         try file.write(Contents(pools: newest))
         lastError.withLock { $0 = nil }
