@@ -30,6 +30,30 @@ import Testing
     return nodes[0].record?.server
   }
 
+  /// Each phase has a letter for the servers a and b (up, down or replica), and lasts for so many ticks. The writer is a.
+  private static let histories: [([(String, Int)], Bool, String)] = [
+    ([("uu", 60), ("du", 60)], true, "a"), ([("uu", 60), ("du", 1)], false, "b"), ([("uu", 24), ("du", 1)], true, "b"),
+    ([("uu", 60), ("ru", 1)], true, "b"), ([("uu", 60), ("ur", 1), ("du", 1)], true, "b"),
+  ]
+
+  @Test(arguments: histories.indices) func `skips a server that was primary beside the writer`(history: Int) {
+    let (phases, expectsOnePrimary, expected) = Self.histories[history]
+    let record = WriterRecord(term: Term(counter: 1, node: names[0]), server: "a", cause: "", unixMilliseconds: 0)
+    var node = WriterNode(me: names[0], members: [names[0]], stored: record, life: 1, now: Instant(nanoseconds: 0))
+    for (letters, ticks) in phases {
+      let servers = zip(["a", "b"], letters).map { address, letter in
+        var server = WriterChoice.Server(address: address, name: address, verdict: letter == "u" ? .up : .down)
+        server.isReplica = letter == "r"
+        return server
+      }
+      var view = WriterNode.View(
+        granters: VoterLists([names[0]]), voters: [names[0]], servers: servers, unixMilliseconds: 0)
+      view.expectsOnePrimary = expectsOnePrimary
+      for _ in 0..<ticks { _ = node.handle(.tick, view, now: Instant(nanoseconds: 0)) }
+    }
+    #expect(node.record?.server == expected)
+  }
+
   @Test(arguments: [
     (["duu", "duu", "uuu"], "b"), (["luu", "luu"], "b"), (["ddu", "ddu", "duu"], "c"),
     // A witness that reaches no server.

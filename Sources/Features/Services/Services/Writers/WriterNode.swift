@@ -28,6 +28,8 @@ package struct WriterNode: Sendable {
     /// Nil while the balancer does not report.
     package var servers: [WriterChoice.Server]?
     package var unixMilliseconds: Int64
+    /// The check asks for the primary, and only one server should pass it.
+    package var expectsOnePrimary: Bool = false
 
     package init(granters: VoterLists, voters: [NodeName], servers: [WriterChoice.Server]?, unixMilliseconds: Int64) {
       (self.granters, self.voters, self.servers, self.unixMilliseconds) = (granters, voters, servers, unixMilliseconds)
@@ -79,6 +81,7 @@ package struct WriterNode: Sendable {
   private var verdicts: [String: WriterVerdict]?
   /// By server without a verdict: the ticks since it has none, up to `longestUnknownTickCount`.
   private var unknownTickCounts: [String: Int] = [:]
+  private var rivals: RivalPrimaries = RivalPrimaries()
   /// The last report of each member, this one included.
   private var heard: [NodeName: Heard] = [:]
   /// By member: the end of any lease that this voter may have granted.
@@ -101,7 +104,11 @@ package struct WriterNode: Sendable {
     var effects: [Effect] = []
     let (before, wasGranting): (WriterReport, Bool) = (report(for: me), isGranting)
     var isDue: Bool = false
-    if case .tick = event { judge(view.servers, ticks: 1) } else { judge(view.servers, ticks: 0) }
+    let ticks: Int = if case .tick = event { 1 } else { 0 }
+    judge(view.servers, ticks: ticks)
+    if let servers: [WriterChoice.Server] = view.servers {
+      rivals.note(view.expectsOnePrimary ? servers : [], writer: record?.server, ticks: ticks)
+    }
     switch event {
     case .tick: isDue = true
     case .viewChanged: break
@@ -117,7 +124,7 @@ package struct WriterNode: Sendable {
       }
     }
     if view.voters.contains(me), changedAt.map({ now - $0 >= Self.settlingTime }) ?? true,
-      let (next, cause) = choice(view, now)?.successor(of: record?.server)
+      let (next, cause) = choice(view, now)?.successor(of: record?.server, but: rivals)
     {
       propose(next.address, cause, view, now, &effects)
     }

@@ -71,7 +71,7 @@ extension WriterController: WriterControl {
     return Condition(
       as: .degraded, .noWriter, .pool(name),
       "pool \(name) takes no clients on this node: its writer \(pool.writer ?? "") is not up here",
-      remedy: "compare afloat pools on the other members")
+      remedy: "compare afloat pools on the other members, or choose a writer with afloat move pool/\(name) SERVER")
   }
 
   // MARK: WriterControl

@@ -41,10 +41,12 @@ struct WriterSurroundings {
 
   func view(of pool: PoolConfiguration) -> WriterNode.View {
     let known: [String: ServerStatus]? = status?.pools.first { $0.name == pool.name }?.byName
-    return WriterNode.View(
+    var view: WriterNode.View = WriterNode.View(
       granters: granters, voters: voters,
       servers: known.map { known in pool.servers.map { Self.judge($0, known[$0.name]) } },
       unixMilliseconds: Clock.unixNanoseconds / 1_000_000)
+    view.expectsOnePrimary = pool.check.login?.role == .primary && pool.mostPassing == 1
+    return view
   }
 
   private static func judge(_ server: ServerConfiguration, _ status: ServerStatus?) -> WriterChoice.Server {
@@ -56,7 +58,9 @@ struct WriterSurroundings {
       case .maint: (.leaving, "in maintenance")
       case .up, .backup: status?.weight == 0 ? (.leaving, "set to weight 0") : (.up, "up")
       }
-    return WriterChoice.Server(
+    var judged: WriterChoice.Server = WriterChoice.Server(
       address: server.authority, name: server.name, isBackup: server.isBackup, verdict: verdict, state: state)
+    judged.isReplica = status?.exclusion == .replica
+    return judged
   }
 }
