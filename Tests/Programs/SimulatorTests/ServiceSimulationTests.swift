@@ -59,7 +59,7 @@ import Testing
 @Suite struct `Services without data in a simulated cluster` {
   @Test func `never run twice, and come to rest with a leader`() {
     var totals = ServiceTotals()
-    for seed in Array(UInt64(1)...20) + [475] {
+    for seed in Array(UInt64(1)...20) + [475, 1373] {
       let outcome = UnitSimulation.run(ServiceSimulationSetup(seed: seed))
       #expect(outcome.violation == nil)
       totals.add(outcome.totals)

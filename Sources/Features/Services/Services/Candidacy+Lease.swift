@@ -19,12 +19,14 @@ extension Candidacy {
     let isFirst: Bool = self.record(setup.voters) == nil
     if isFirst, let chosen, chosen != me { return .handOn(to: chosen) }
     let unheard: [NodeName] = setup.databases.filter { copies[$0] == nil }
+    let isLeaderUnheard: Bool = chosen == nil && record.map { unheard.contains($0.leader) } ?? false
+    // The last leader may have ended because these voters were without the service.
+    let returned: [NodeName] = votes.filter { $0.value == nil || removals[$0.key] != nil }.keys.sorted()
     if chosen == nil, !unheard.isEmpty, !faults.contains(.startsUnasked) {
       if isFirst { return .wait(.members(unheard)) }
-      // Other voters may have removed the service since their votes.
-      let isLeaderUnheard: Bool = record.map { unheard.contains($0.leader) } ?? false
-      if !removers.isEmpty, isLeaderUnheard || undecidedRemoval(setup.voters) != nil {
-        return .wait(.removal(removers))
+      if let removers: [NodeName] = undecidedRemoval(setup.voters) { return .wait(.removal(removers)) }
+      if isLeaderUnheard, !setup.voters.isQuorum(Set(votes.keys).subtracting(returned)) {
+        return .wait(.removal(returned))
       }
     }
     guard own.isFit else {
@@ -33,7 +35,7 @@ extension Candidacy {
     }
     var next: ServiceRecord = ServiceRecord(
       leader: me, term: term, history: .withoutData(), copies: [me], acknowledgements: 0, secret: setup.secret)
-    next.firstTerm = isFirst || !removers.isEmpty ? term : record?.firstTerm
+    next.firstTerm = isFirst || !returned.isEmpty && !isLeaderUnheard ? term : record?.firstTerm
     return .promote(next)
   }
 

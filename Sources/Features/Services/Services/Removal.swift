@@ -74,13 +74,14 @@ struct Removal: Sendable {
     return written.map { $0.record.term == present.term } ?? true
   }
 
-  /// The service may have ended on its last leader by this node's vote, and still run there. A candidate that knew of the vote has
-  /// ruled that out, and begins with a new first term.
+  /// The service may have ended on its last leader while this node was without it, and still run there. A candidate that has ruled
+  /// that out begins with a new first term.
   private static func overlooksRemoval(_ written: StampedRecord, at node: ServiceNode) -> Bool {
     guard node.setup.stopsWithLease, written.stamp == Stamp(written.record.term) else { return false }
     // Release 0.3.0 writes no era and no first term, and would wait for this vote for good.
     if ProtocolLevel.floor < .numbered, written.record.era == nil { return false }
-    return node.voter.removedAfter.map { !written.record.hasRetired($0) } ?? false
+    guard node.voter.accepted == nil || node.voter.removedAfter != nil else { return false }
+    return written.record.firstTerm != written.record.term || node.voter.removedAfter == written.record.term
   }
 
   /// A node's vote against new leaders includes itself. Once a majority votes no more, a lease would only put off its demotion.

@@ -95,16 +95,22 @@ import Testing
     #expect(stage.node.voter.accepted?.record.firstTerm == stage.term)
   }
 
-  @Test func `waits for the last leader even if too few voters are known to have removed it`() {
+  @Test func `starts beside a silent leader only with a majority that has had the service all along`() {
     let names = (1...5).map { node("n\($0)") }
     var setup = ServiceSetup(voters: VoterLists(names), databases: names)
     setup.stopsWithLease = true
     var candidacy = Candidacy(term("6.n2"))
-    for name in names.dropFirst() {
-      candidacy.add(vote: last, of: name, removedAfter: name == node("n5") ? term("5.n1") : nil)
-      candidacy.add(Self.idle, of: name)
+    for (name, vote) in [("n2", last), ("n3", last), ("n4", nil)] {
+      candidacy.add(vote: vote, of: node(name))
+      candidacy.add(Self.idle, of: node(name))
     }
-    #expect(candidacy.verdictByLease(node("n2"), setup, isTimeOver: true) == .wait(.removal([node("n5")])))
+    #expect(candidacy.verdictByLease(node("n2"), setup, isTimeOver: true) == .wait(.removal([node("n4")])))
+    candidacy.add(vote: last, of: node("n5"))
+    guard case .promote(let record) = candidacy.verdictByLease(node("n2"), setup, isTimeOver: true) else {
+      Issue.record("it does not start")
+      return
+    }
+    #expect(record.firstTerm == nil)
   }
 
   @Test(arguments: [false, true])
