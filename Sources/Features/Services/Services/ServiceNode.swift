@@ -183,8 +183,6 @@ package struct ServiceNode: Sendable {
     hurryStopIfNeeded(now)
   }
 
-  // MARK: Gaining
-
   /// Seals a new term everywhere, beginning here.
   mutating func stand(_ now: Instant) {
     guard hasLease, hasDatabase else { return }
@@ -340,8 +338,6 @@ package struct ServiceNode: Sendable {
     if let report = copy.report { served = (report.start, leadership.record.term) }
     effects.append(.openGate)
   }
-
-  // MARK: Losing
 
   /// The database goes on, cut off. If the same node wins again within the grace period, nothing restarts.
   mutating func stepDown() {

@@ -12,16 +12,16 @@ import Testing
     ServiceRecord(
       leader: node("n1"), term: term("5.n1"), history: .withoutData(), copies: [node("n1")], acknowledgements: 0))
 
-  private func stage(_ name: String = "n2") -> Stage {
+  private func stage(_ name: String = "n2", voter: RecordVoter = RecordVoter()) -> Stage {
     var setup = ServiceSetup(
       voters: VoterLists(["n1", "n2", "n3"].map(node)), databases: ["n1", "n2", "n3"].map(node))
     (setup.stopsWithLease, setup.waitsForStop) = (true, true)
-    return Stage(name, setup)
+    return Stage(name, setup, voter: voter)
   }
 
   /// At the point where it has the lease and knows itself to be fit.
-  private func candidate() -> Stage {
-    var stage = stage()
+  private func candidate(voter: RecordVoter = RecordVoter()) -> Stage {
+    var stage = stage(voter: voter)
     #expect(stage.hook == .demote, "it may run from before")
     stage.end()
     stage.look(Self.idle)
@@ -61,7 +61,9 @@ import Testing
     stage.look(Self.idle)
     stage.answer("n3", record: last, Self.idle)
     #expect(stage.node.shortage == .ending(node("n1")))
-    var silent = stage
+    var silent = candidate(voter: RecordVoter(promised: last.stamp.term, accepted: last))
+    silent.answer("n3", record: last, Self.idle)
+    #expect(silent.node.shortage == .ending(node("n1")))
     silent.wait(.seconds(7))
     #expect(silent.node.voter.accepted?.record.leader == node("n2"))
     stage.answer("n1", record: last, Self.runs(term("5.n1")))
@@ -117,7 +119,7 @@ import Testing
   func `gets a returning voter's vote only from a candidate that knew of the removal`(knows: Bool) {
     var voter = RecordVoter(promised: last.stamp.term, accepted: last)
     voter.noteRemoval()
-    var stage = Stage("n3", self.stage().node.setup, voter: voter)
+    var stage = stage("n3", voter: voter)
     var record = last.record
     record.era = 0
     (record.leader, record.term, record.firstTerm) = (node("n2"), term("6.n2"), knows ? term("6.n2") : nil)
