@@ -230,8 +230,13 @@ class Site:
         for earlier, later in itertools.combinations(flows, 2):
             if earlier.server != later.server and earlier.last > later.first:
                 raise Violation(f"{earlier.server} got a write {earlier.last - later.first:.3f} s after the first one of {later.server}")
-        conflicts = [at for client in self.clients if client.kind == POOLED for at in client.conflicts]
-        if late := [at for at in conflicts if not any(0 <= at - change <= CONFLICT_GRACE for change in changes)]:
+        conflicts = [(client.via, *times) for client in self.clients if client.kind == POOLED for times in client.conflicts]
+        for via, sent, at in conflicts:
+            episode = next(one for one in reversed(self.episodes) if one.began < at)
+            change = min(changes, key=lambda change: abs(change - at))
+            print(f"a conflict through {via}, {at - episode.began:.2f} s into a {episode.fault} of {episode.node}: "
+                  f"sent {sent - change:+.2f} s and failed {at - change:+.2f} s from the next writer's first write")
+        if late := [at for _, _, at in conflicts if not any(0 <= at - change <= CONFLICT_GRACE for change in changes)]:
             raise Violation(f"{len(late)} certification conflicts are not within {CONFLICT_GRACE} s after a change of the writer")
         allowed = self.lost("sentinel")
         if (lost := self.lost(POOLED)) > allowed:

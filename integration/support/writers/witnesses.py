@@ -24,7 +24,8 @@ class Client(threading.Thread):
         super().__init__(daemon=True)
         self.host, self.kind, self.via, self.database, self.connect = host, kind, via, database, connect
         self.acknowledged: list[tuple[float, str]] = []
-        self.conflicts: list[float] = []
+        # When the write was sent, and when it failed.
+        self.conflicts: list[tuple[float, float]] = []
         self.stopping = threading.Event()
         self.start()
 
@@ -32,14 +33,15 @@ class Client(threading.Thread):
         enter(self.host.namespace)
         write, numbers = None, itertools.count()
         while not self.stopping.wait(PAUSE):
-            key = f"{self.kind}-{self.via}-{next(numbers)}"
+            key, sent = f"{self.kind}-{self.via}-{next(numbers)}", time.time()
             try:
                 write = write or self.connect()
+                sent = time.time()
                 write(key)
                 self.acknowledged.append((time.time(), key))
             except self.database.errors as error:
                 if self.database.is_conflict(error):
-                    self.conflicts.append(time.time())
+                    self.conflicts.append((sent, time.time()))
                 else:
                     write = None
 
