@@ -17,7 +17,7 @@ import Testing
     #expect(totals.resumes > 0 && totals.keptPauses > 0 && totals.recoveries > 0)
   }
 
-  @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598, 2927, 3500, 4552])
+  @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598, 2927, 3010, 3500, 4552])
   func `pass the histories that once broke a promise`(
     seed: UInt64
   ) {

@@ -244,6 +244,12 @@ package struct ServiceSimulation {
       go(for: 250_000_000)
       if violation != nil || isWell { return }
     }
+    // In an agent, a deposed primary is demoted before its next turn with the lease. The usual grace period outlasts simulated turns.
+    if service.gracePeriod > service.patience {
+      service.scaleGracePeriods()
+      renewSetups()
+      return rest()
+    }
     let state = hosts.map {
       "\($0.name) \($0.service?.shortage?.words ?? "") \($0.database.map { "\($0.role)" } ?? "")"
     }
