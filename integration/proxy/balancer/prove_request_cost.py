@@ -31,7 +31,7 @@ BUDGETS: dict[str, dict[str, int]] = {
     "http": {"own": 6_125, "libraries": 365, "calls": 6},
     "https": {"own": 6_875, "libraries": 14_460, "calls": 6},
     "http2": {"own": 13_795, "libraries": 23_760, "calls": 6},
-    "handshake": {"own": 28_325, "libraries": 3_165_000, "calls": 23},
+    "handshake": {"own": 26_293, "libraries": 3_165_000, "calls": 23},
 }
 # It applies in both directions, because an unrecorded gain would hide the next creep.
 TOLERANCE = 0.01
