@@ -163,6 +163,16 @@ import Testing
     #expect(stage.hook == .demote && !HookContext(of: stage.node).isPatient && !stage.effects.contains(.interruptHook))
   }
 
+  @Test func `gets its time to stop before the first start, until a leader is known`() {
+    var stage = stage()
+    stage.wait(.seconds(600))
+    #expect(stage.hook == .demote && HookContext(of: stage.node).isPatient && !stage.effects.contains(.interruptHook))
+    stage.tell(.message(.chosen(last, running: nil), from: node("n1")))
+    #expect(stage.effects.contains(.interruptHook))
+    let restarted = self.stage(voter: RecordVoter(promised: last.stamp.term, accepted: last))
+    #expect(restarted.hook == .demote && !HookContext(of: restarted.node).isPatient)
+  }
+
   @Test func `does not return to an agent that is stopping`() {
     var stage = leader()
     stage.tell(.stopping)
