@@ -35,7 +35,7 @@ struct ResumeCommand: ParsableCommand {
     discussion: """
       On its first start, a service elects a leader only if at most one node holds
       data. If several do, --from names the node whose data is kept. The data of
-      the others is not touched, and they cannot join until you delete their data.
+      the others is not touched, and they join only after a reinit or its deletion.
       If all nodes with every acknowledged write are lost for good, --accept-loss
       promotes another node; the others become its replicas. Also use --accept-loss after restoring a backup:
       the restored data is kept, and the replicas are rewound. With the leader's own name,
