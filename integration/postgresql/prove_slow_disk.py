@@ -8,6 +8,8 @@ from typing import Any
 from lab import wait_until
 from support.postgresql.database_operator import Operated
 
+# pg_rewind flushes each of a thousand files.
+REWIND_TIMEOUT = 600
 SLOW_FLUSHES = r"""
 #define _GNU_SOURCE
 #include <sys/syscall.h>
@@ -29,6 +31,7 @@ def test_failovers_and_a_move_on_slow_disks(stage: Any, tmp_path: Path) -> None:
         machine.cut_power()
     for machine in system.machines:
         machine.boot()
+    wait_until(system.calm, REWIND_TIMEOUT, "a leader with its replicas", every=2)
     leader = system.wait_until_ok()
     began = time.monotonic()
     system.write(1)
@@ -42,7 +45,7 @@ def test_failovers_and_a_move_on_slow_disks(stage: Any, tmp_path: Path) -> None:
         print(f"failover in {time.monotonic() - began:.1f} s")
         system.assert_rows(successor, rows)
         leader.boot()
-        wait_until(system.calm, 300, "the former leader's return", every=1)
+        wait_until(system.calm, REWIND_TIMEOUT, "the former leader's return", every=2)
         leader = system.wait_until_ok()
 
     target = system.others(leader)[0]
