@@ -44,6 +44,14 @@ enum HookChoice {
     return node.copy.owed != nil || isDue ? .check : nil
   }
 
+  /// No other node can start the service while this one has the lease, or before a first start, which waits for every member.
+  static func mayWaitForStop(_ node: ServiceNode) -> Bool {
+    guard node.setup.waitsForStop else { return false }
+    if node.voter.managedRecord == nil { return true }
+    guard node.hasLease, case .leading(let leadership) = node.phase else { return false }
+    return leadership.handover?.isAfterFailure == false
+  }
+
   /// Only a leader that was chosen in the very term that is sealed here: otherwise this copy may be the one that counts.
   private static func rebuildSource(_ node: ServiceNode) -> NodeName? {
     guard node.copy.owed == nil, let known = node.chosen, known.stamp.term == node.voter.promised,

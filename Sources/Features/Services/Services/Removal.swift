@@ -84,6 +84,14 @@ struct Removal: Sendable {
     return written.record.firstTerm != written.record.term || node.voter.removedAfter == written.record.term
   }
 
+  /// In a pause, a service without data runs without a lease, wherever an operator has started it. So the pause counts as a removal,
+  /// until the leader's next message.
+  static func isDueAtResume(_ node: ServiceNode) -> Bool {
+    guard node.setup.stopsWithLease, node.overrides.knowsPause, !node.isRemoving else { return false }
+    guard node.hasLease, case .leading(let leadership) = node.phase else { return true }
+    return !leadership.isChosen
+  }
+
   /// A node's vote against new leaders includes itself. Once a majority votes no more, a lease would only put off its demotion.
   static func mayLead(_ node: ServiceNode, after record: ServiceRecord?) -> Bool {
     node.removal.map { record?.leader == node.me && !$0.hadMajority && !$0.hasMajority(at: node) } ?? true

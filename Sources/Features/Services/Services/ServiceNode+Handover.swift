@@ -37,13 +37,6 @@ extension ServiceNode {
     }
   }
 
-  /// No other node can start the service while this one has the lease, or before a first start, which waits for every member.
-  var mayWaitForStop: Bool {
-    if setup.waitsForStop, voter.managedRecord == nil { return true }
-    guard setup.waitsForStop, hasLease, case .leading(let leadership) = phase else { return false }
-    return leadership.handover?.isAfterFailure == false
-  }
-
   /// The next leader waits only `endsWithin`. The interruption is repeated, because the hook may not have begun yet.
   mutating func hurryStopIfNeeded(_ now: Instant) {
     guard copy.running == .demote, copy.isStopPatient, !hasLease, voter.managedRecord != nil else { return }

@@ -99,7 +99,12 @@ package struct ServiceNode: Sendable {
       copy.report = nil
       lostDatabase(hasExited: true, now)
     case .move(let node): move(to: node, isOrdered: true, now)
-    case .paused(let isPaused): overrides.setPaused(isPaused)
+    case .paused(let isPaused):
+      if !isPaused, Removal.isDueAtResume(self) {
+        voter.noteRemoval()
+        effects.append(.persist(voter))
+      }
+      overrides.setPaused(isPaused)
     case .checkDue: copy.checkAt = now
     case .draining(let isDraining): self.isDraining = isDraining
     case .drainedMembers(let nodes): drainedMembers = nodes
@@ -162,7 +167,7 @@ package struct ServiceNode: Sendable {
       copy.running = hook
       copy.isRunningStale = false
       if case .promote = hook { (copy.mayRun, copy.wasPrimary) = (true, true) }
-      copy.isStopPatient = hook == .demote && mayWaitForStop
+      copy.isStopPatient = hook == .demote && HookChoice.mayWaitForStop(self)
       if hook == .demote { carryRollbackOver() }
       // The last report is void: a lease that comes meanwhile does not find a leader here.
       if hook == .demote || hook == .restart { copy.report = nil }

@@ -173,6 +173,22 @@ import Testing
     #expect(restarted.hook == .demote && !HookContext(of: restarted.node).isPatient)
   }
 
+  @Test(arguments: [false, true])
+  func `waits for a silent leader after a pause, unless it was heard since`(wasHeard: Bool) {
+    var stage = stage(voter: RecordVoter(promised: last.stamp.term, accepted: last))
+    stage.end()
+    stage.look(Self.idle)
+    stage.tell(.paused(true))
+    stage.tell(.paused(false))
+    if wasHeard { stage.tell(.message(.chosen(last, running: nil), from: node("n1"))) }
+    stage.look(Self.idle)
+    stage.tell(.leaseGained)
+    stage.look(Self.idle)
+    stage.answer("n3", record: last, Self.idle)
+    stage.wait(.seconds(7))
+    #expect((stage.node.voter.accepted?.record.leader == node("n2")) == wasHeard)
+  }
+
   @Test func `does not return to an agent that is stopping`() {
     var stage = leader()
     stage.tell(.stopping)
