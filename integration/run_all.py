@@ -152,7 +152,8 @@ def main(words: Sequence[str]) -> int:
         print(f"AFLOAT_BIN is set, so tests of the release build run the programs in {os.environ['AFLOAT_BIN']}")
     RESULTS.mkdir(parents=True, exist_ok=True)
     print(f"running {len(jobs)} jobs; their logs are in {RESULTS.relative_to(ROOT)}", flush=True)
-    run = partial(scheduler.run, directory=RESULTS, on_end=partial(report.print_end, directory=RESULTS))
+    run = partial(scheduler.run, directory=RESULTS, on_end=partial(report.print_end, directory=RESULTS),
+                  slowdown=costs.slowdown(RESULTS / costs.TABLE.name))
     runs_whole_areas = options.command in ("check", "test", "test-all", "integration") and not options.pytest
     outcomes = run(jobs, observe=Progress(jobs) if runs_whole_areas else None)
     if options.command in MEASURED and not options.area and not options.pytest:

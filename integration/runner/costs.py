@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable
 from functools import cache
 from pathlib import Path
+from statistics import median
 
 from . import ROOT
 from .jobs import TYPICAL_COST, Cost, Outcome
@@ -23,6 +24,14 @@ def _table() -> dict[str, Cost]:
 
 def of(name: str, otherwise: Cost = TYPICAL_COST) -> Cost:
     return _table().get(name, otherwise)
+
+
+def slowdown(file: Path) -> float:
+    """How many times the table's CPU time the last runs took, and at least 1. The longest jobs start before any other has ended."""
+    measured = read(file) if file.exists() else {}
+    ratios = [measured[name].cpu_seconds / cost.cpu_seconds for name, cost in _table().items()
+              if cost.cpu_seconds >= 1 and measured.get(name, cost) != cost]
+    return max(1, median(ratios or [1]))
 
 
 def write(file: Path, outcomes: Iterable[Outcome], names: Collection[str] = ()) -> None:

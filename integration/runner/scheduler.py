@@ -51,13 +51,14 @@ def next_job(ready: Sequence[Job], running: Sequence[Job], lanes: int = LANES, c
     return next((job for job in firsts if job and may_start(job, running, lanes, cores)), None)
 
 
-def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None], observe: Observer | None = None) -> list[Outcome]:
+def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None], observe: Observer | None = None,
+        slowdown: float = 1) -> list[Outcome]:
     """Runs every job whose needs succeed, with its log in `directory`. An exception ends the running jobs before it goes on."""
     pending = longest_first(jobs)
     running: list[JobProcess] = []
     outcomes: list[Outcome] = []
     succeeded: set[str] = set()
-    speed = Speed()
+    speed = Speed(slowdown)
     try:
         while True:
             if not running or running[-1].seconds() >= STAGGER:

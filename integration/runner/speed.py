@@ -11,8 +11,8 @@ PRIOR = 60.0
 class Speed:
     """The CPU time of the tests that have passed, against the table's. An overload raises it, and so admits fewer jobs."""
 
-    def __init__(self) -> None:
-        self._used = self._expected = PRIOR
+    def __init__(self, factor: float = 1) -> None:
+        self._used, self._expected = PRIOR * factor, PRIOR
 
     def note(self, outcome: Outcome) -> None:
         job = outcome.job

@@ -64,6 +64,14 @@ def test_a_faster_machine_runs_more_jobs_at_once_and_a_slower_one_fewer(factor, 
     assert len(started([speed.applied(job(name, cost=half.cost)) for name in "abcdefgh"])) == count
 
 
+@pytest.mark.parametrize("factor,count", [(0.5, 3), (1, 3), (3, 2)])
+def test_a_run_starts_with_fewer_jobs_after_a_slow_one(tmp_path, factor, count):
+    assert costs.slowdown(tmp_path / "costs") == 1
+    (tmp_path / "costs").write_text(f"1 {costs.of('unit').cpu_seconds * factor}  unit\n")
+    speed = Speed(costs.slowdown(tmp_path / "costs"))
+    assert len(started([speed.applied(job(name, cost=Cost(100, 49))) for name in "abcdefgh"])) == count
+
+
 def test_a_cheap_job_does_not_overtake_an_expensive_one():
     assert started([job("a", cost=Cost(9, 12)), job("b", cost=Cost(8, 12)), job("c", cost=Cost(7, 1))]) == "a"
 
