@@ -97,7 +97,12 @@ def test_a_paused_service_stays_until_it_is_resumed(queue):
     assert "service queue has no leader" in text and "paused until you run afloat resume queue" in text
     answer = json.loads(other.afloat("resume", "queue", "--json").stdout)
     assert answer["paused"] is False and answer["changed"] is True
-    wait_until(lambda: service(other).get("leader") not in (None, first.name), 15, "another leader")
+    # The paused leader was never told to stop, so only the operator knows that its machine is off.
+    wait_until(lambda: f"it may already run on {first.name}" in " ".join(other.query("status")["reasons"]), 30, "the question")
+    assert service(other).get("leader") is None
+    done = other.afloat("resume", "queue", "--from", other.name, timeout=90)
+    assert done.returncode == 0, done.stdout + done.stderr
+    wait_until(lambda: service(other).get("leader") == other.name, 30, "another leader")
 
 
 def test_a_drain_takes_the_service_away(queue):

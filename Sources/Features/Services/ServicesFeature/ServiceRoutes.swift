@@ -147,7 +147,7 @@ struct ServiceRoutes: AgentPart {
     {
       return node
     }
-    if let leader = views.registeredLeader(of: service.name), request.acceptLoss != true {
+    if service.hasCopies, let leader = views.registeredLeader(of: service.name), request.acceptLoss != true {
       throw Refusal(
         .conflict,
         "\(leader) was the last leader of \(service.name), and \(from) may lack writes that were acknowledged. "
