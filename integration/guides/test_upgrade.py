@@ -14,7 +14,9 @@ from support import ROOT
 from support.older_builds import relabel
 
 PAGE = "guides/upgrade.md"
-NOT_RUN = {"afloat apply": "only a witness that goes back to release 0.3.0 needs this step"}
+NOT_RUN = {"afloat apply": "only a witness that goes back to release 0.3.0 needs this step",
+           "afloat recover": "it names an earlier event",
+           "afloat resume": "only a recovered cluster whose service has had a leader under release 0.3.0 needs this step"}
 
 
 def install(guide, package, machine):

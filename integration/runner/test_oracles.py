@@ -15,6 +15,7 @@ EXEMPT = {
     "guides/test_postgresql_upgrade.py": "versions: PostgreSQL 15 to 17",
     "postgresql/prove_agency.py::test_no_write_is_lost": "soak: three rounds of the events in guides/test_agency.py",
     "postgresql/prove_lived_in.py": "soak: 200 random steps",
+    "postgresql/prove_slow_disk.py": "soak: the power cut and the move of test_postgresql.py, with flushes of 200 ms",
     "postgresql/test_soak.py": "soak: five steps of prove_lived_in.py",
     "postgresql/test_version_18.py": "versions: PostgreSQL 18",
     "release/portable/prove_image.py": "versions: the container's image, for the fence of test_service_ports.py",
