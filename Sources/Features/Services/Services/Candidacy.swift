@@ -29,7 +29,7 @@ package enum Shortage: Hashable, Sendable {
   case copies([NodeName], missing: Int)
   /// No record yet, and several copies hold data: an operator has to say which one counts.
   case choice([NodeName])
-  /// These voters have seen the service removed, and too few others have responded to tell whether a majority has.
+  /// These voters have seen the service removed or paused, or never had it. Too few others have responded to rule out its end.
   case removal([NodeName])
   /// At its first start, a service without data may already run on these members.
   case members([NodeName])
@@ -74,7 +74,8 @@ package enum Shortage: Hashable, Sendable {
     case .choice(let nodes):
       "\(list(nodes)) each hold data of their own: to choose which data to keep, run afloat resume NAME --from NODE"
     case .removal(let nodes):
-      "the service was removed on \(list(nodes)) and added again, so it is waiting for the other voters"
+      "the service was removed on \(list(nodes)) and added again, or is new or resumed there, "
+        + "so it is waiting for the other voters"
     case .members(let nodes):
       "it may already run on \(list(nodes)): start the agent there, or run afloat resume NAME --from NODE"
     case .ending(let node): "it is waiting for the service to stop on \(node)"
