@@ -21,7 +21,7 @@ extension Candidacy {
     return !removers.isEmpty && voters.isQuorum(removers + votersWithoutRecord + missing) ? removers : nil
   }
 
-  var removers: [NodeName] {
+  private var removers: [NodeName] {
     guard let newest else { return [] }
     return removals.filter { votes.keys.contains($0.key) && !newest.hasRetired($0.value) }.keys.sorted()
   }
