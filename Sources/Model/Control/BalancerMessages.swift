@@ -169,6 +169,8 @@ package enum BalancerCommand: Codable, Sendable {
   case tls(TLSUpdate)
   /// The whole list of orders that ask for something; replaces the one before.
   case orders([ServerOrder])
+  /// The member's heartbeats have ended, so its servers may be gone too.
+  case memberLost(NodeName)
   /// The whole list of routes that go elsewhere; replaces the one before.
   case switches([RouteSwitch])
   /// These addresses are about to leave the node: close gently what is connected to them (first `Connection: close`, then

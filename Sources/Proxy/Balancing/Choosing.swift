@@ -39,32 +39,32 @@ extension ServerTable {
     precondition(server < plan.serverCount)
     if isFenced(server) { return false }
     switch slots[server].availability {
-    case .up, .unchecked: return true
+    case .up, .unchecked: return slots[server].keepsOwnClients
     case .draining: return Self.acceptsSticky(drainingSince: slots[server].since, now: now, grace: stickyGrace)
     case .ejected: return isLastResort
     case .down, .maintenance: return false
     }
   }
 
-  /// A backup, or else an ejected or unchecked server, in turn, where all others have failed this request already; or why there is none.
+  /// For a request that all eligible servers have failed: an avoided server, a backup, or else an ejected or unchecked one.
   @inline(never)
   private mutating func lastResort(isMoved: Bool, _ tried: TriedServers, _ load: (Int) -> Int32) -> Choice {
     let cause = failure(tried)
     if cause != .noneLeft { return Choice(server: -1, cause: cause) }
     cursor = cursor &+ 1 >= plan.serverCount ? 0 : cursor &+ 1
-    var server = firstOpen(tried, load) { $0 == .up }
-    if server < 0 { server = firstOpen(tried, load) { $0.isLastResort } }
+    var server = firstOpen(tried, load) { $0.isAvoided }
+    if server < 0 { server = firstOpen(tried, load) { $0.availability == .up } }
+    if server < 0 { server = firstOpen(tried, load) { $0.availability.isLastResort } }
     if server < 0 { return Choice(server: -1, cause: cause) }
     return Choice(server: Int32(truncatingIfNeeded: server), cause: isMoved ? .moved : .algorithm)
   }
 
   private func firstOpen(
-    _ tried: TriedServers, _ load: (Int) -> Int32, _ isWanted: (ServerAvailability) -> Bool
+    _ tried: TriedServers, _ load: (Int) -> Int32, _ isWanted: (Slot) -> Bool
   ) -> Int {
     for step in 0..<plan.serverCount {
       let server = (cursor &+ step) % plan.serverCount
-      if isWanted(slots[server].availability) && weights[server] > 0 && !isFenced(server) && isOpen(server, tried, load)
-      {
+      if isWanted(slots[server]) && weights[server] > 0 && !isFenced(server) && isOpen(server, tried, load) {
         return server
       }
     }
@@ -180,7 +180,7 @@ extension ServerTable {
     let key = plan.hashKey(clientKey)
     let first = plan.firstChoice(ofRow: key)
     if first >= 0 {
-      let isWhole = weights[first] == plan.weights[first] &* Self.weightScale
+      let isWhole = weights[first] == plan.weights[first] &* Self.weightScale && !slots[first].isAvoided
       if slots[first].availability == .up && isWhole && isOpen(first, tried, load) { return first }
     }
     var best = RendezvousBest()

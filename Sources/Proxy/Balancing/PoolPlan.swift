@@ -60,6 +60,8 @@ package struct PoolPlan: @unchecked Sendable {
   let isBackup: UnsafePointer<Bool>
   /// Some server has `maximumConnections`.
   package let hasLimits: Bool
+  /// A client gets the same server each time, even without a cookie.
+  let keepsClients: Bool
   let logarithms: UnsafePointer<UInt64>
   /// Each row's first choice over all servers with a weight, backups left out, plus one; 0 where nobody has asked for it
   /// yet. Nil for small pools.
@@ -91,6 +93,7 @@ package struct PoolPlan: @unchecked Sendable {
     maximumConnections = UnsafePointer(limits)
     isBackup = UnsafePointer(backups)
     hasLimits = servers.contains { $0.maximumConnections > 0 }
+    keepsClients = usesHash || algorithm == .hash || algorithm == .first
     logarithms = UnsafePointer(Rendezvous.makeLogarithms())
     tags = AffinityTags(pool: pool, servers: servers.map(\.name), keys: cookieKeys)
     if (algorithm == .hash || usesHash) && servers.count > Self.largestComputedServerCount {

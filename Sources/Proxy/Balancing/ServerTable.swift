@@ -27,6 +27,15 @@ package enum ServerAvailability: UInt8, Sendable {
   }
 }
 
+/// The state of a server that counts as up, although its member is unreachable. It changes only the choice among equal servers.
+package enum ServerDoubt: UInt8, Sendable {
+  case none
+  /// Its check is running, and the agent alone may have died. Only clients without affinity avoid the server.
+  case suspected
+  /// That check has failed. All clients avoid the server until a check passes.
+  case confirmed
+}
+
 /// Servers that a request has been tried on.
 package struct TriedServers: Sendable {
   package static let capacity = 8
@@ -98,6 +107,11 @@ package struct Choice: Equatable, Sendable {
 package struct ServerTable {
   struct Slot {
     var availability = ServerAvailability.down
+    var doubt: ServerDoubt = .none
+    /// The server would be eligible, but for its doubt.
+    var isAvoided: Bool = false
+    /// False if clients with its cookie avoid the server too.
+    var keepsOwnClients: Bool = true
     /// When it became what it is: a drain's grace and a slow start count from here.
     var since = Instant(nanoseconds: 0)
     /// Of smooth weighted round robin.
@@ -184,6 +198,11 @@ package struct ServerTable {
     advance(now: now)
   }
 
+  package mutating func setDoubt(_ server: Int, _ doubt: ServerDoubt) {
+    precondition(server >= 0 && server < plan.serverCount)
+    if exchange(&slots[server].doubt, with: doubt) != doubt { rebuild() }
+  }
+
   /// Slow starts go on. Cheap enough for several times a second, needed only while `isRamping`.
   package mutating func advance(now: Instant) {
     isRamping = false
@@ -238,6 +257,29 @@ package struct ServerTable {
     isLastResort = eligibleCount == 0
     if isLastResort { collect(backups: false) { $0.isLastResort } }
     if eligibleCount == 0 { collect(backups: true) { $0.isLastResort } }
+    avoidDoubted()
+  }
+
+  /// Runs after the choice between regular servers and backups, so a doubt never activates a backup.
+  private mutating func avoidDoubted() {
+    for server in 0..<plan.serverCount { (slots[server].isAvoided, slots[server].keepsOwnClients) = (false, true) }
+    guard (0..<eligibleCount).contains(where: { !isDoubted(Int(eligible[$0])) }), !isLastResort else { return }
+    var (count, sum): (Int, Int64) = (0, 0)
+    for position in 0..<eligibleCount {
+      let server = Int(eligible[position])
+      if isDoubted(server) {
+        (slots[server].isAvoided, slots[server].keepsOwnClients) = (true, slots[server].doubt == .suspected)
+        continue
+      }
+      sum += Int64(weights[server])
+      (eligible[count], weightSums[count]) = (Int32(server), sum)
+      count += 1
+    }
+    eligibleCount = count
+  }
+
+  private func isDoubted(_ server: Int) -> Bool {
+    plan.keepsClients ? slots[server].doubt == .confirmed : slots[server].doubt != .none
   }
 
   private mutating func collect(backups: Bool, _ isWanted: (ServerAvailability) -> Bool) {

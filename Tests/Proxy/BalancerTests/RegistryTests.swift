@@ -41,6 +41,44 @@ struct RegistryTests {
     #expect(checked.servers.map(\.?.state) == [.starting, .starting])
   }
 
+  /// Both servers are up, and the first runs on n2, which has just become unreachable.
+  private func doubting(_ change: (inout PoolConfiguration) -> Void = { _ in }) throws -> ServerRegistry {
+    let now = Instant(nanoseconds: 0)
+    var file = configuration(check: .tcp(send: [], expect: []))
+    file.pools[0].servers[0].member = NodeName("n2")
+    file.pools[0].servers[1].member = NodeName("n3")
+    change(&file.pools[0])
+    var registry = registry(file, at: now)
+    for slot in 0..<2 { _ = registry.servers[slot]?.health.handle(.success("connected"), now: now) }
+    let changes = registry.doubtServers(of: try #require(NodeName("n2")), now: now)
+    #expect(!changes.contains { $0.isTold } && registry.availabilities == [.up, .up])
+    return registry
+  }
+
+  @Test(
+    arguments: [
+      ([], .suspected), ([.success("")], .none), ([.silence("")], .confirmed), ([.failure(""), .success("")], .none),
+      ([.notMade(nil)], .suspected), ([.notMade("no descriptor")], .none), ([.success(""), .failure("")], .none),
+    ] as [([CheckOutcome], ServerDoubt)])
+  func `an immediate check settles the doubt about a lost member's server`(
+    _ outcomes: [CheckOutcome], _ doubt: ServerDoubt
+  ) throws {
+    var registry = try doubting()
+    let dueAtOnce: [Bool] = registry.servers.map { $0?.health.nextCheck == Instant(nanoseconds: 0) }
+    for outcome in outcomes { _ = registry.servers[0]?.settleDoubt(by: outcome) }
+    let doubts: [ServerDoubt] = registry.servers.compactMap { $0?.doubt }
+    #expect(dueAtOnce == [true, false] && doubts == [doubt, .none])
+  }
+
+  @Test func `there is no doubt without a check, or about a writer`() throws {
+    #expect(try doubting { $0.check = .init(kind: .none) }.servers[0]?.doubt == ServerDoubt.none)
+    #expect(try doubting { $0.balance = .one }.servers[0]?.doubt == ServerDoubt.none)
+    var registry = try doubting()
+    let changes = registry.configure(
+      configuration(), Layout(servers: [[0, 1]]), failures: { _ in 0 }, now: Instant(nanoseconds: 0))
+    #expect(changes.map(\.index) == [0] && registry.servers[0]?.doubt == ServerDoubt.none)
+  }
+
   @Test func `the list of orders replaces the one before`() {
     var registry = registry(configuration(), at: Instant(nanoseconds: 0))
     let first = registry.apply(

@@ -253,6 +253,9 @@ extension SupervisorLoop {
     if event.kind == .vipGained || (event.kind == .vipLost && !handovers.isParting(event.subject)) {
       resume(event.subject)
     }
+    if event.kind == .memberDead, balancer.isReady, let member: NodeName = NodeName(event.subject) {
+      tellBalancer(.memberLost(member))
+    }
     moves.note(event, at: plan.node)
     hooks.note(event, vip(event.subject))
     let kind = event.kind.logName

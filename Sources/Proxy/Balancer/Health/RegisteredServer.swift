@@ -27,6 +27,7 @@ struct RegisteredServer {
   var isSilent = false
   /// See `ServerOrder.isStale`.
   var isStale: Bool = false
+  private(set) var doubt: ServerDoubt = .none
   /// When its last check passed; nil after one that did not.
   var passedAt: Instant?
   /// Its host name has changed, and the new name is not known to have the address in use.
@@ -88,6 +89,28 @@ struct RegisteredServer {
     tally.note(
       probe.stage.result(hasPassed: hasPassed, isLate: now >= probe.deadline), status: probe.status,
       milliseconds: probe.elapsed(now: now).milliseconds, health.settings)
+  }
+
+  /// Only a check can end a doubt, and the members agree on a pool's writer by their own protocol.
+  private var mayBeDoubted: Bool { !pool.check.kind.isNone && pool.balance != .one }
+
+  /// True if the server runs on this unreachable member, and is newly in doubt. A running check serves as the immediate one.
+  mutating func beginDoubt(about member: NodeName, now: Instant) -> Bool {
+    guard configuration.member == member, mayBeDoubted, health.verdict == .up, doubt == .none else { return false }
+    doubt = .suspected
+    health.checkNow(now)
+    return true
+  }
+
+  /// True if the outcome has changed the doubt.
+  mutating func settleDoubt(by outcome: CheckOutcome) -> Bool {
+    let before: ServerDoubt = doubt
+    switch outcome {
+    case .success, .notMade(.some): doubt = .none
+    case .failure, .silence, .replica, .deposed: if doubt == .suspected { doubt = .confirmed }
+    case .notMade(.none): break
+    }
+    return doubt != before
   }
 
   /// Nil for a server without checks.
@@ -221,6 +244,7 @@ extension RegisteredServer {
     let earlierName = dnsName
     self.sharedPool = sharedPool
     configuration = server
+    if !mayBeDoubted { doubt = .none }
     if dnsName != earlierName { (hasBorrowedAddress, lookUpFailure) = (dnsName != nil, "") }
     if isSame && next.asks(as: probe) { return }
     if passedAt != nil { passedAt = Self.outdatedPass }

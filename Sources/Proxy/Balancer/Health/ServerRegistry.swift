@@ -87,11 +87,11 @@ struct ServerRegistry {
           continue
         }
         servers[slot] = nil
-        let (before, stateBefore) = (known.availability, known.state)
+        let (before, stateBefore) = ((known.availability, known.doubt), known.state)
         if known.traffic.settings == nil { known.traffic.connectionsSeen = failures(slot) }
         known.adopt(server, shared, pattern(of: pool), scripts, sockets, now: now)
         next[slot] = known
-        if known.availability != before {
+        if (known.availability, known.doubt) != before {
           // An unchecked one may have become the last resort, or have ceased to be.
           changes.append(
             ServerChange(
@@ -275,8 +275,10 @@ struct ServerRegistry {
     if case .success = outcome, let place = servers[index]?.placeOfPool() { answeredAt[place] = now }
     defer { schedule(index) }
     let wasUp: Bool = servers[index]?.health.verdict == .up
+    let settlesDoubt: Bool = servers[index]?.settleDoubt(by: outcome) == true
     guard let change = servers[index]?.health.handle(outcome, now: now) else {
       if case .success = outcome, servers[index]?.applyPendingOrder() == true { return orderChange(index) }
+      if settlesDoubt { return ServerChange(index: index, cause: "a check has ended", isTold: false) }
       // Who waits for it may have somewhere to go by now.
       guard case .silence = outcome, isGone(index) else { return nil }
       return ServerChange(index: index, cause: "it is still unreachable", isTold: false)
@@ -307,6 +309,16 @@ struct ServerRegistry {
       servers[other]?.health.checkNow(now)
       schedule(other)
     }
+  }
+
+  /// Has the member's servers checked at once. See `ServerDoubt`.
+  mutating func doubtServers(of member: NodeName, now: Instant) -> [ServerChange] {
+    var changes: [ServerChange] = []
+    for index in servers.indices where servers[index]?.beginDoubt(about: member, now: now) == true {
+      schedule(index)
+      changes.append(ServerChange(index: index, cause: "its member is unreachable", isTold: false))
+    }
+    return changes
   }
 
   /// These have come together.

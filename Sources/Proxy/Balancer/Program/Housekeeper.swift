@@ -225,6 +225,7 @@ struct Housekeeper: ~Copyable {
     case .orders(let orders):
       note(registry.apply(orders, now: now), now)
       adjust(now) { $0.weights = orders.filter { $0.weight != nil } }
+    case .memberLost(let member): note(registry.doubtServers(of: member, now: now), now)
     case .switches(let switches): adjust(now) { $0.switches = switches }
     case .writers(let orders, let serial): writers.pass(orders, serial: serial, to: plane)
     case .cache(let request, let token):
@@ -244,8 +245,7 @@ struct Housekeeper: ~Copyable {
       let slot: Int? = registry.servers.firstIndex { $0?.pool.name == pool && $0?.configuration.name == server }
       if let slot { post(.resetTunnels(ServerSlot(slot))) }
     case .resume(let addresses):
-      filterAskedFor = []
-      filterInForce = []
+      (filterAskedFor, filterInForce) = ([], [])
       post(.resume(addresses))
     case .shutdown(let span): stop(now + span)
     }
@@ -299,7 +299,8 @@ struct Housekeeper: ~Copyable {
   mutating func note(_ changes: [ServerChange], _ now: Instant) {
     for change in changes {
       guard let server = registry.servers[change.index] else { continue }
-      post(.availability(server: change.index, server.availability, isGone: registry.isGone(change.index), now: now))
+      let isGone: Bool = registry.isGone(change.index)
+      post(.availability(server: change.index, server.availability, server.doubt, isGone: isGone, now: now))
       // A replica keeps serving its sessions while its agent restarts, but a former leader does not.
       let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService?.role == .leader
       if server.pool.onDown == .reset, isDown || server.isStale { post(.resetTunnels(ServerSlot(change.index))) }
@@ -320,8 +321,7 @@ struct Housekeeper: ~Copyable {
   // MARK: From the workers
 
   private mutating func lookAtWorkers(_ now: Instant) throws {
-    let counters = plane.counters
-    let ended = endedWorkers
+    let (counters, ended) = (plane.counters, endedWorkers)
     if let worker = watch.stuckWorker(
       now: now, turns: { ended.contains($0) ? nil : counters[$0].turns.pointee.current })
     {

@@ -343,11 +343,14 @@ extension Worker {
   }
 
   /// What the checks or an operator say of a server. Connections that are busy go on; waiting ones keep no stale server.
-  mutating func setAvailability(_ server: ServerSlot, _ availability: ServerAvailability, _ since: Instant) {
+  mutating func setAvailability(
+    _ server: ServerSlot, _ availability: ServerAvailability, _ doubt: ServerDoubt, _ since: Instant
+  ) {
     let record = snapshot.servers[server]
     if record.place < 0 { return }
     let pool = record.pool
     tables[pool].setAvailability(Int(record.place), availability, now: since)
+    tables[pool].setDoubt(Int(record.place), doubt)
     if tables[pool].isRamping { rampSoon() }
     if waitingCount > 0 { queueIsDue(pool) }
     // Those to an ejected server may be stale; while it is the last resort it gets new ones.

@@ -258,7 +258,7 @@ final class SourceTable: Sendable {
 
 enum WorkerCommand: Sendable {
   /// `server` is a slot. `isGone`: its host has gone without a word, and connections to it wait for nothing.
-  case availability(server: Int, ServerAvailability, isGone: Bool, now: Instant)
+  case availability(server: Int, ServerAvailability, ServerDoubt, isGone: Bool, now: Instant)
   case quieten(token: UInt64, addresses: [IPAddress], deadline: Instant, gentleUntil: Instant)
   case endKeepAlive([IPAddress])
   /// The agent has put the filter there that we may not.

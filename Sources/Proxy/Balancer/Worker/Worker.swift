@@ -347,8 +347,8 @@ struct Worker: ~Copyable {
     for command in mailbox.takeAll() {
       progress.advance()
       switch command {
-      case .availability(let server, let availability, let isGone, let since):
-        setAvailability(ServerSlot(server), availability, since)
+      case .availability(let server, let availability, let doubt, let isGone, let since):
+        setAvailability(ServerSlot(server), availability, doubt, since)
         if isGone { moveWaiting(awayFrom: ServerSlot(server)) }
       case .quieten(let token, let addresses, let deadline, let gentleUntil):
         beginHandover(token, addresses, deadline: deadline, gentleUntil: gentleUntil)
