@@ -18,6 +18,7 @@ dns: {zone: ha.example.com, key: "file:cluster.key", names: {NAME: {}}}
 # Variants, for keys that need a neighbour or exclude one. Each value replaces the skeleton's at that path.
 log.access: [{to: stdout}, {to: stdout, format: hap}]
 vips.NAME: [{addresses: [192.0.2.100/24], quorum: majority}]
+vips.NAME.routes: [[{to: 203.0.113.0/24}]]
 vips.NAME.requires: [[{script: /bin/true}], [{pool: NAME}], [{port: 80}], [{check: dns}]]
 dns.names.NAME.requires: [[{script: /bin/true}]]
 listeners.NAME.tls:

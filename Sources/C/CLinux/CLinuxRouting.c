@@ -23,21 +23,49 @@ int afloat_netlink_change_route(struct afloat_netlink *connection, int adds, con
   struct nl_msg *message = nlmsg_alloc_simple(adds ? RTM_NEWROUTE : RTM_DELROUTE, adds ? flags : 0);
   if (!message) return -ENOMEM;
   int is_v6 = route->family == 6, length = is_v6 ? 16 : 4;
+  uint8_t scope = route->is_local ? RT_SCOPE_HOST : route->has_gateway ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
   struct rtmsg body = {.rtm_family = is_v6 ? AF_INET6 : AF_INET,
-                       .rtm_dst_len = (uint8_t)(8 * length),
-                       .rtm_protocol = adds ? AFLOAT_ADDRESS_PROTOCOL : RTPROT_UNSPEC,
-                       .rtm_scope = !adds ? RT_SCOPE_NOWHERE : route->is_local ? RT_SCOPE_HOST : RT_SCOPE_LINK,
+                       .rtm_dst_len = (uint8_t)(8 * length - route->host_bits),
+                       .rtm_protocol = route->is_of_vip ? AFLOAT_VIP_ROUTE_PROTOCOL : adds ? AFLOAT_ADDRESS_PROTOCOL : RTPROT_UNSPEC,
+                       .rtm_scope = adds ? scope : RT_SCOPE_NOWHERE,
                        .rtm_type = route->is_local ? RTN_LOCAL : RTN_UNICAST};
   int code = nlmsg_append(message, &body, sizeof body, NLMSG_ALIGNTO);
   if (code >= 0) code = nla_put(message, RTA_DST, length, route->address.bytes);
   if (code >= 0) code = nla_put_u32(message, RTA_TABLE, route->table);
-  if (code >= 0) code = nla_put_u32(message, RTA_OIF, route->interface);
+  if (code >= 0 && route->interface) code = nla_put_u32(message, RTA_OIF, route->interface);
   if (code >= 0 && route->has_source) code = nla_put(message, RTA_PREFSRC, length, route->source.bytes);
   if (code >= 0 && route->has_gateway) code = nla_put(message, RTA_GATEWAY, length, route->gateway.bytes);
   // An address of /128 has a route to its link as well, with the metric 256.
-  if (code >= 0 && is_v6 && adds && (route->is_local || route->goes_first)) code = nla_put_u32(message, RTA_PRIORITY, 1);
+  uint32_t metric = route->metric ? route->metric : is_v6 && adds && (route->is_local || route->goes_first);
+  if (code >= 0 && metric) code = nla_put_u32(message, RTA_PRIORITY, metric);
   if (code >= 0 && is_v6 && route->lifetime) code = nla_put_u32(message, RTA_EXPIRES, route->lifetime);
   return afloat_netlink_request(connection, message, code);
+}
+
+static int remove_if_of_vip(struct nl_msg *route, void *connection) {
+  struct nlmsghdr *head = nlmsg_hdr(route);
+  struct rtmsg *body = nlmsg_data(head);
+  if (head->nlmsg_type != RTM_NEWROUTE || body->rtm_protocol != AFLOAT_VIP_ROUTE_PROTOCOL) return NL_SKIP;
+  // The kernel lists states such as `linkdown`, but refuses them in a request.
+  body->rtm_flags = 0;
+  struct nl_msg *request = nlmsg_alloc_simple(RTM_DELROUTE, 0);
+  if (request) afloat_netlink_request(connection, request, nlmsg_append(request, body, (size_t)nlmsg_datalen(head), NLMSG_ALIGNTO));
+  return NL_OK;
+}
+
+void afloat_netlink_remove_vip_routes(struct afloat_netlink *connection) {
+  for (int is_v6 = 0; is_v6 < 2; is_v6++) {
+    struct nl_sock *socket = nl_socket_alloc();
+    if (!socket) return;
+    struct rtmsg body = {.rtm_family = is_v6 ? AF_INET6 : AF_INET, .rtm_protocol = AFLOAT_VIP_ROUTE_PROTOCOL};
+    int on = 1, code = nl_connect(socket, NETLINK_ROUTE);
+    // With this option the kernel lists only that protocol. A router may have a million other routes.
+    if (code >= 0) setsockopt(nl_socket_get_fd(socket), SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof on);
+    if (code >= 0) code = nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, remove_if_of_vip, connection);
+    if (code >= 0) code = nl_send_simple(socket, RTM_GETROUTE, NLM_F_DUMP, &body, sizeof body);
+    if (code >= 0) nl_recvmsgs_default(socket);
+    nl_socket_free(socket);
+  }
 }
 
 int afloat_netlink_change_rule(struct afloat_netlink *connection, int adds, const struct afloat_host_rule *rule) {

@@ -41,6 +41,7 @@ package enum ConfigurationSummary {
         "VIP \(vip.name): \(addresses) on \(vip.interface), prefers \(preferred), failback \(words(vip.failback))"
           + (vip.lease.map { ", needs a majority (lease \(Quantities.text($0)))" } ?? ""))
       if let group: String = vip.group { lines.append("  moves with group \(group)") }
+      if !vip.routes.isEmpty { lines.append("  brings \(Words.count(vip.routes.count, "IP route"))") }
       if vip.servers == .all { lines.append("  served by all members") }
     }
     lines += configuration.services.map { words($0, configuration) }

@@ -82,6 +82,7 @@ package enum ElectorProgram {
     for interface in Set(leftovers.map(\.interface)) { try? netlink.promoteSecondaries(on: interface) }
     for address in leftovers { try netlink.remove(address) }
     AddressDetour.removeAllRules(on: netlink)
+    MovingRoute.removeAll(on: netlink)
     let shared = try ElectorShared(
       paths: try configuration.interfaces.enumerated().map {
         let isRouted = interfaces[$1]?.isAddressOnly == true && configuration.transport == .unicast

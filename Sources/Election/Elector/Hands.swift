@@ -37,6 +37,7 @@ final class Hands: @unchecked Sendable {
   var held: [[InterfaceAddress]?] = .init(repeating: nil, count: VIPIndex.limit)
   var served = ServedAddresses()
   var routes = RouteState()
+  var movingRoutes: MovingRoutes = MovingRoutes()
   var tunnel = TunnelState()
   /// Nil without a kernel gate.
   let deadlines: GateDeadlines?
@@ -149,6 +150,7 @@ final class Hands: @unchecked Sendable {
       while let order = shared.toHands.pop() {
         if case .exit = order {
           for slot in connections.indices { endKeeping(VIPIndex(slot)) }
+          removeUnusedRoutes()
           stopServing()
           finishOverlap()
           // Once more, whatever the time: the next elector removes what an earlier one left.
@@ -163,6 +165,7 @@ final class Hands: @unchecked Sendable {
       putBackWhatIsDue(now: Clock.monotonic)
       if readsNetwork { readNetwork() }
       prolongAddresses(now: Clock.monotonic)
+      removeUnusedRoutes()
       updateTunnel()
       updateRoutes()
       if let due = served.renewAt, Clock.monotonic >= due { renewServedAddresses() }

@@ -43,6 +43,8 @@ extension Hands {
         try add(address)
         added.append(address)
       }
+      retryRefusedRoutes()
+      addRoutes(of: vip)
       addressFaults[vip.value] = nil
       tellNode(.command(.addressResult(vip, ok: true)))
     } catch {
@@ -84,7 +86,9 @@ extension Hands {
         do throws(SystemError) { try add(address) } catch { reporter.warn("\(error)") }
       }
       if held[slot] != nil { addLinkAddress(beside: VIPIndex(slot)) }
+      addRoutes(of: VIPIndex(slot))
     }
+    retryRefusedRoutes()
     if now >= countConnectionsAt, connections.contains(where: { $0.kept != nil }) { countKeptConnections(now: now) }
     for slot in connections.indices where connections[slot].kept != nil {
       if slot % Self.prolongTurns == prolongTurn || connections[slot].hasEnded { prolongKept(VIPIndex(slot), now: now) }
@@ -174,7 +178,8 @@ extension Hands {
 
   /// After a reload: VIPs that are held get the addresses that they have now.
   func reconcile() {
-    // All removals come first, because an address may move between two held VIPs.
+    // All removals come first. An address may move between two held VIPs, and the removal of a route may match its replacement.
+    removeUnusedRoutes()
     for slot in held.indices {
       guard let present = held[slot], let configuration = names.vips[slot] else { continue }
       let wanted = interfaces.addresses(of: configuration, beside: otherAddresses)
@@ -193,6 +198,7 @@ extension Hands {
           grew = true
         } catch { reporter.warn("\(error)") }
       }
+      addRoutes(of: VIPIndex(slot))
       if grew { announce(VIPIndex(slot)) }
     }
   }
@@ -275,6 +281,7 @@ extension Hands {
     owed.forgive(address)
     do throws(SystemError) {
       try add(address)
+      addRoutes(of: vip)
       announce(vip)
       if let cause { reporter.event(.warning, subject: names.vip(vip), cause: cause) }
     } catch { reporter.warn("\(error)") }

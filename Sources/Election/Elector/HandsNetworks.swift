@@ -100,7 +100,8 @@ extension Hands {
     let used = plan.configuration.interfaces + (mayHold ? names.vips.compactMap { $0?.interface } : [])
     let missing = Set(used).filter { interfaces[$0] == nil }.sorted().map { "there is no interface \($0)" }
     let gone = plan.addresses.filter { own in !otherAddresses.contains { $0.prefix.address == own } }
-    let faults = missing + gone.map { "this machine does not have \(ownWords($0))" }
+    let faults =
+      missing + gone.map { "this machine does not have \(ownWords($0))" } + movingRoutes.faults(now: Clock.monotonic)
     return twinFault.map { faults + [$0] } ?? faults
   }
 

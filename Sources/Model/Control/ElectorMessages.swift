@@ -67,6 +67,7 @@ package struct VIPConfiguration: Codable, Hashable, Sendable {
   package var steering: VIPSteering?
   /// VIPs with the same group have one holder.
   package var group: String?
+  package var routes: [VIPRoute] = []
 
   package init(
     name: String, addresses: [AddressPrefix], interface: String, prefer: [NodeName]?, failback: Failback,

@@ -261,6 +261,9 @@ package struct Configuration: Equatable, Sendable {
         for at in written[index].requires.indices where written[index].requires[at].kind == .interface(name) {
           vips[index].requires[at].kind = .interface(own[place])
         }
+        for at in written[index].routes.indices where written[index].routes[at].interface == name {
+          vips[index].routes[at].interface = own[place]
+        }
       }
     }
     locatePorts()

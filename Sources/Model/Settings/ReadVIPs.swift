@@ -10,7 +10,7 @@ extension Reader {
   private static let vipKeys = Keys(
     [
       "addresses", "interface", "prefer", "failback", "requires", "announce", "on_change", "quorum", "lease", "reach",
-      "serve", "group",
+      "serve", "group", "routes",
     ],
     notYet: ["fence", "protocol", "vrid", "priority"])
 
@@ -34,6 +34,7 @@ extension Reader {
       let reach = fields["reach"].flatMap { self.reach($0) }
       let servesAll = choice(fields["serve"], ["holder": false, "all": true]) ?? false
       let group: String? = self.name(fields["group"], "group")
+      let routes: [VIPRoute] = vipRoutes(fields["routes"], interface: interface)
       guard let addresses, let cluster else { return nil }
       var vip = VIPConfiguration(
         name: name, addresses: addresses, interface: interface ?? cluster.interfaces[0], prefer: prefer,
@@ -43,7 +44,7 @@ extension Reader {
       let items: [Field] = fields["addresses"].flatMap { list($0, item: "192.0.2.100/24") } ?? []
       let labels: [String] = items.map { $0["label"]?.text ?? "" }
       if labels.contains(where: { !$0.isEmpty }) { vip.labels = labels }
-      (vip.reach, vip.group) = (reach, group)
+      (vip.reach, vip.group, vip.routes) = (reach, group, routes)
       if servesAll {
         // `checkSteering` fills in the rest.
         vip.steering = VIPSteering()

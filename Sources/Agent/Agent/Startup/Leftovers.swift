@@ -23,6 +23,7 @@ enum Leftovers {
       lines.append("removed \(address.prefix) from \(interface)")
     }
     AddressDetour.removeAllRules(on: netlink)
+    MovingRoute.removeAll(on: netlink)
     for link in links where KernelGate.detach(from: link) { lines.append("removed the kernel gate from \(link.name)") }
     if SteeringPrograms.closeTunnel() { lines.append("removed the tunnel \(SteeringTunnel.device)") }
     if !agentWillReturn(runDirectory), try KernelGate.detachPorts() {

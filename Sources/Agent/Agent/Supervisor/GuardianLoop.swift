@@ -154,6 +154,7 @@ final class GuardianLoop {
       removeAllAddresses(start, &done)
       resign(for: ward.page, hung: hung, start, &done)
     }
+    if configuration.vips.contains(where: { !$0.routes.isEmpty }) { MovingRoute.removeAll(on: netlink) }
     timer.arm(at: .distantFuture)
     report(.electorGone(done))
   }

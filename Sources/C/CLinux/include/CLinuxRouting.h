@@ -1,4 +1,4 @@
-// Routes and routing rules for single addresses, and the kernel's table of translated connections.
+// Routes, routing rules for single addresses, and the kernel's table of translated connections.
 // Addresses have 16 bytes in network order, with IPv4 in the first four. Every call returns 0, or a negative errno.
 #pragma once
 #include <stdint.h>
@@ -8,17 +8,23 @@ struct afloat_raw_address {
   uint8_t bytes[16];
 };
 
+#define AFLOAT_VIP_ROUTE_PROTOCOL 0xB0 // marks the routes that move with a VIP, so that leftovers are recognised
+
 struct afloat_host_route {
   uint8_t goes_first; // it outranks other routes to the address, and replaces none
   uint8_t family; // 4 or 6
-  uint8_t is_local;
+  uint8_t is_local, is_of_vip;
+  uint8_t host_bits; // 0: the route covers one address
   uint8_t has_source, has_gateway;
   struct afloat_raw_address address, source, gateway;
-  uint32_t interface, table;
+  uint32_t interface; // 0: the gateway's
+  uint32_t table, metric;
   uint32_t lifetime; // seconds; IPv6 only
 };
 // Adding replaces the route of that address in that table.
 int afloat_netlink_change_route(struct afloat_netlink *connection, int adds, const struct afloat_host_route *route);
+// Removes all routes that were added with `is_of_vip`, as far as it can.
+void afloat_netlink_remove_vip_routes(struct afloat_netlink *connection);
 
 struct afloat_host_rule {
   uint8_t family;

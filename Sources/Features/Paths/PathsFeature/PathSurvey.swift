@@ -91,12 +91,16 @@ struct PathSurvey {
   }
 
   /// BGP routers may offer specific routes only, and direct servers respond themselves. Without an address in the VIP's subnet,
-  /// a node may have the route only while it holds the VIP.
+  /// a node may have the route only while it holds the VIP. The same is true if a VIP's `routes` has the default route.
   private static func needsRoute(_ vip: VIPConfiguration, _ address: IPAddress, _ link: Link, _ plan: ClusterPlan)
     -> Bool
   {
     let isProxied: Bool = plan.balancer?.listeners.contains { $0.receives(at: vip) } ?? false
-    return vip.announcement != .bgp && (isProxied || vip.servers.areSteered || vip.steering?.hasDirectListeners != true)
+    let movesWithVIP: Bool = plan.cluster.vips.flatMap(\.routes).contains {
+      $0.destination.length == 0 && $0.destination.address.family == address.family
+    }
+    return !movesWithVIP && vip.announcement != .bgp
+      && (isProxied || vip.servers.areSteered || vip.steering?.hasDirectListeners != true)
       && (vip.announcement != .arp || link.contains(address))
   }
 }

@@ -1,0 +1,78 @@
+// The `routes` of VIPs. They come with the addresses, and stay while connections are kept, since those need their way back.
+
+import Control
+import Election
+import Kernel
+import Primitives
+
+struct MovingRoutes {
+  /// A route may depend on another VIP of its group, or on an IPv6 address that the kernel is still activating.
+  static let gracePeriod: TimeSpan = .seconds(1)
+
+  var added: Set<MovingRoute> = []
+  /// By the slot of a held VIP: the first route that the kernel refuses.
+  var refusals: [Int: (message: String, since: Instant)] = [:]
+
+  func faults(now: Instant) -> [String] {
+    refusals.values.filter { now - $0.since >= Self.gracePeriod }.map(\.message).sorted()
+  }
+}
+
+extension Hands {
+  /// Restores missing routes too. A refusal does not cost the VIP, because every member would refuse a wrong route.
+  func addRoutes(of vip: VIPIndex) {
+    guard held[vip.value] != nil, let configuration = names.vips[vip.value] else { return }
+    var refusal: String?
+    // A route to a link may be the way to another route's gateway.
+    for hasGateway in [false, true] {
+      for route in configuration.routes where (route.gateway != nil) == hasGateway {
+        guard let cause: String = add(route) else { continue }
+        refusal = refusal ?? "cannot add the route to \(route.destination) of VIP \(configuration.name): \(cause)"
+      }
+    }
+    let since: Instant = movingRoutes.refusals[vip.value]?.since ?? Clock.monotonic
+    movingRoutes.refusals[vip.value] = refusal.map { ($0, since) }
+  }
+
+  func retryRefusedRoutes() {
+    for slot in movingRoutes.refusals.keys { addRoutes(of: VIPIndex(slot)) }
+  }
+
+  /// A gateway's kept flows come in by one VIP of its group, and leave by the routes of another.
+  func removeUnusedRoutes() {
+    movingRoutes.refusals = movingRoutes.refusals.filter { held[$0.key] != nil }
+    guard !movingRoutes.added.isEmpty else { return }
+    let slots: [Int] = names.vips.indices.filter { held[$0] != nil || connections[$0].kept != nil }
+    let groups: Set<String> = Set(slots.compactMap { names.vips[$0]?.group })
+    var unused: Set<MovingRoute> = movingRoutes.added
+    for case (let slot, let vip?) in names.vips.enumerated()
+    where !vip.routes.isEmpty && (slots.contains(slot) || vip.group.map(groups.contains) == true) {
+      unused.subtract(vip.routes.compactMap(resolved))
+    }
+    for route in unused {
+      do throws(SystemError) {
+        try route.set(exists: false, on: netlink)
+        movingRoutes.added.remove(route)
+      } catch { reporter.warn("\(error)") }
+    }
+  }
+
+  /// Returns the cause of a refusal.
+  private func add(_ route: VIPRoute) -> String? {
+    guard let moving: MovingRoute = resolved(route) else { return "there is no interface \(route.interface ?? "")" }
+    do throws(SystemError) { try moving.set(exists: true, on: netlink) } catch {
+      return "\(error.cause) (`via` must be on a link of this host, and `source` one of its addresses)"
+    }
+    movingRoutes.added.insert(moving)
+    return nil
+  }
+
+  /// Nil while its interface is missing.
+  private func resolved(_ route: VIPRoute) -> MovingRoute? {
+    let link: UInt32? = route.interface.flatMap { interfaces[$0]?.index }
+    guard link != nil || route.interface == nil else { return nil }
+    return MovingRoute(
+      to: route.destination, gateway: route.gateway, source: route.source, interface: link, metric: route.metric,
+      table: route.table)
+  }
+}
