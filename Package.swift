@@ -476,7 +476,7 @@ let targets: [[Target]] = [
           "Neighbours", "DebianPostgreSQL",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], optimized: .never),
-      tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
+      tests("MigrationTests", ["Control", "Migration", "Primitives", "Settings"]),
       tests("DoctorTests", ["APIModel", "Doctor", "Control", "FirewallRules", "Kernel", "Settings", "Primitives"]),
       tests(
         "CommandsTests",

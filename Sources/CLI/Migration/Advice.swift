@@ -358,8 +358,8 @@ struct Advice {
       .needless, "enable_script_security script_security script_user",
       "This line is ignored. To find scripts with unsafe permissions, run `afloat check`."),
     Advice(
-      .incomplete, "virtual_routes virtual_rules",
-      "These IP routes or rules no longer move with the VIP. "
+      .incomplete, "virtual_rules",
+      "These routing rules no longer move with the VIP. "
         + "Add and remove them in a script, and set it as the VIP's `on_change`. "
         + "`afloat adopt keepalived` runs no hook, so add them on the holder right after it."),
     Advice(

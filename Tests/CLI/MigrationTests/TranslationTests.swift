@@ -1,5 +1,6 @@
 // Translations, line by line. Every result goes through Afloat's own reader; integration/features/migration compares behaviour.
 
+import Control
 import Migration
 import Primitives
 import Settings
@@ -312,10 +313,40 @@ import Testing
     "keepalived's lost services and addresses are incomplete",
     arguments: [
       "}\nvirtual_server 192.0.2.100 53 {\nprotocol UDP", "}\nvirtual_server fwmark 1 {",
-      "virtual_routes { 198.51.100.0/24 via 192.0.2.1 }", "track_script { absent }",
+      "virtual_rules { from 198.51.100.0/24 table 1 }", "track_script { absent }",
     ])
   func lostWithKeepalived(_ lines: String) throws {
     #expect(try translate(instance(lines)).notes.first?.kind == .incomplete)
+  }
+
+  @Test(arguments: [
+    ("203.0.113.0/24 via 192.0.2.1", "{to: 203.0.113.0/24, via: 192.0.2.1}"),
+    ("default gw 192.0.2.1 metric 5 table main", "{to: 0.0.0.0/0, via: 192.0.2.1, metric: 5}"),
+    ("default via fe80::1 dev eth0", #"{to: "::/0", via: fe80::1, interface: eth0}"#),
+    (
+      "src 192.0.2.100 to 203.0.113.7 dev eth1 scope link table 7",
+      "{to: 203.0.113.7/32, interface: eth1, source: 192.0.2.100, table: 7}"
+    ),
+  ])
+  func `virtual routes move with the VIP`(_ line: String, _ entry: String) throws {
+    let (yaml, notes) = try translate(instance("virtual_routes {\n\(line)\n}"))
+    #expect(yaml.contains("routes: [\(entry)]") && !notes.contains { $0.kind == .incomplete })
+  }
+
+  @Test(arguments: [
+    "blackhole 203.0.113.0/24", "203.0.113.0/24 via 192.0.2.1 or 192.0.2.2", "203.0.113.0/24 via 192.0.2.1 table isp",
+    "203.0.113.0/24", "203.0.113.1/24 dev eth0", "203.0.113.0/24 via 2001:db8::1", "203.0.113.0/24 dev eth0 onlink",
+    "203.0.113.0/24 via",
+  ])
+  func `a virtual route is never imported in part`(_ line: String) throws {
+    let (yaml, notes) = try translate(instance("virtual_routes {\n\(line)\n}"))
+    #expect(!yaml.contains("routes:") && notes.contains { $0.kind == .incomplete && $0.advice.contains("route") })
+  }
+
+  @Test func `a virtual route goes to the VIP of its network`() throws {
+    let lines = "virtual_ipaddress { 198.51.100.100/24 dev eth1 }\nvirtual_routes { default via 198.51.100.1 }"
+    let vips = try Configuration.parse(Array(translate(instance(lines)).yaml.utf8), file: "/afloat.yaml").vips
+    #expect(vips.filter { !$0.routes.isEmpty }.map(\.interface) == ["eth1"])
   }
 
   @Test(arguments: [

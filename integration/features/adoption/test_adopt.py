@@ -13,6 +13,7 @@ from lab.measure import Traffic
 from lab.pki import replace
 
 HAPROXY = "listen web\n mode http\n bind *:80\n timeout client 1s\n timeout server 5s\n timeout connect 5s\n server b {}\n"
+ROUTES = "virtual_routes {\n  203.0.113.0/24 via 192.0.2.1\n }"
 
 
 def beside(stage, files, **options):
@@ -109,15 +110,17 @@ def test_an_undoing_brings_the_vip_back_from_a_backup(stage):
 
 @pytest.mark.quiet
 def test_each_node_holds_some_and_gets_them_back(stage):
-    files = [instance(1, WEB, first) + instance(2, f"{MAIL}/24", second) + instance(3, WEB6, second)
+    files = [instance(1, WEB, first) + instance(2, f"{MAIL}/24", second, ROUTES) + instance(3, WEB6, second)
              for first, second in ((250, 100), (100, 250), (20, 20))]
-    vips = [f"  mail: {{addresses: [{MAIL}/24], quorum: majority, lease: 1s}}", f'  six: {{addresses: ["{WEB6}/64"]}}']
+    vips = [f"  mail: {{addresses: [{MAIL}/24], quorum: majority, lease: 1s, routes: [{{to: 203.0.113.0/24, via: 192.0.2.1}}]}}",
+            f'  six: {{addresses: ["{WEB6}/64"]}}']
     cluster, _ = beside(stage, files, ipv6=True, vips=vips)
     n1, n2, n3 = cluster.start().agents
     wait_until_ready(n3)
     with served(cluster.lan, {WEB: [n1.host, n3.host, n1.host], MAIL: [n2.host], WEB6: [n2.host]}, exclusive=[MAIL]):
         adopt(n3)
         assert [len(copies(host, WEB)) for host in cluster.lan.nodes] == [1, 0, 0]
+        assert [host.run("ip", "route").stdout.count("203.0.113.0/24") for host in cluster.lan.nodes] == [0, 1, 0]
         cluster.give_time_to_settle()
         assert n1.afloat("move", "web", "n3").returncode == 0
         print(adopt(n2, "--undo"))

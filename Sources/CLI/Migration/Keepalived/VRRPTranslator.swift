@@ -108,7 +108,7 @@ struct VRRPTranslator {
     let known: [[String]] = counterparts.flatMap(\.children).map(\.content)
     if counterparts.count == 1 {
       let lacking: [String] = counterparts[0].children.map { $0[0] }.filter { keyword in
-        (keyword.hasPrefix("track_") || keyword.hasPrefix("notify") || keyword == "user")
+        (keyword.hasPrefix("track_") || keyword.hasPrefix("notify") || keyword.isOne(of: "user virtual_routes"))
           && block.children.all(keyword).isEmpty
       }
       let labels: [Set<String>] = [block, counterparts[0]].map { Set(addresses(of: $0).compactMap(\.label)) }
@@ -260,6 +260,22 @@ struct VRRPTranslator {
     return names.add(head[1], .text(""))
   }
 
+  /// For each part of a group: the routes through its interface or its subnet. The first part gets the rest.
+  private func routes(of group: [Directive], parts: [[Address]]) -> [[YAML]] {
+    var routes: [[YAML]] = parts.map { _ in [] }
+    for route in group.flatMap({ $0.children.inside("virtual_routes") }).compactMap(VirtualRoute.init) {
+      let index: Int =
+        parts.firstIndex { $0[0].interface == route.interface }
+        ?? parts.firstIndex { $0.contains { route.gateway.map($0.prefix.contains) == true } } ?? 0
+      if routes[index].count < VirtualRoute.maximumCount {
+        routes[index].append(route.entry)
+      } else {
+        route.line.note(.incomplete, "This route is left out, because a VIP has at most \(VirtualRoute.maximumCount).")
+      }
+    }
+    return routes
+  }
+
   private func addVIPs(
     _ head: Directive, _ group: [Directive], _ addresses: [Address], in node: [Directive], order: Mapping,
     owners: [String?]
@@ -275,6 +291,7 @@ struct VRRPTranslator {
       tracking: tracking, peers: zip(owners, nodes).compactMap { owner, file in owner.map { ($0, file) } })
     // keepalived also enters FAULT when the instance's own link fails.
     let requires = tracking.requirements(interfaces: interfaces.count > 1 || notify.reportsFaults ? interfaces : [])
+    let routes: [[YAML]] = routes(of: group, parts: parts)
     for (index, part) in parts.enumerated() {
       let items: [YAML] = part.map { one in
         one.label.flatMap { .of(["address": .text(one.prefix.description), "label": .text($0)]) }
@@ -285,6 +302,7 @@ struct VRRPTranslator {
       vip["group"] = groupName.map(YAML.text)
       vip.merge(order)
       vip["requires"] = requires
+      if !routes[index].isEmpty { vip["routes"] = .list(routes[index]) }
       if index == 0 { vip["on_change"] = notify.hook(named: head[1]) }
       draft.vips.add(head[1], .map(vip))
     }

@@ -180,8 +180,9 @@ struct AdoptionHost {
     if report.keepalivedRuns || record.order.phase == .watching { report.foreignVIPs = Set(held.keys) }
     guard record.order.phase == .watching else { return report }
     let addresses = Set(vips.flatMap(\.addresses).map(\.address))
+    let routes: Set<AddressPrefix> = Set(vips.flatMap(\.routes).map(\.destination))
     for process in daemons.parents {
-      report.losses += KeepalivedDuties.losses(in: process.configuration, besides: addresses)
+      report.losses += KeepalivedDuties.losses(in: process.configuration, besides: addresses, routes: routes)
       if process.isInContainer {
         report.losses.append(
           "keepalived runs in a container, so --undo will not be able to start it again (before adopting, "

@@ -6,7 +6,7 @@ package enum KeepalivedDuties {
   /// Further losses are not named.
   private static let maximumCount = 16
   private static let ending: Set<Substring> = [
-    "virtual_server", "virtual_routes", "virtual_rules", "static_ipaddress", "static_routes", "static_rules",
+    "virtual_server", "virtual_rules", "static_ipaddress", "static_routes", "static_rules",
   ]
 
   package static func file(in arguments: [String]) -> String {
@@ -21,9 +21,11 @@ package enum KeepalivedDuties {
     return "/etc/keepalived/keepalived.conf"
   }
 
-  package static func losses(in configuration: String, besides adopted: Set<IPAddress>) -> [String] {
+  package static func losses(in configuration: String, besides adopted: Set<IPAddress>, routes: Set<AddressPrefix>)
+    -> [String]
+  {
     var found: Set<String> = []
-    var isInAddresses = false
+    var (isInAddresses, isInRoutes) = (false, false)
     for whole in configuration.split(whereSeparator: \.isNewline) {
       let line = whole.prefix { $0 != "#" && $0 != "!" }
       var words = line.split { $0.isWhitespace || $0 == "{" || $0 == "}" }[...]
@@ -50,8 +52,23 @@ package enum KeepalivedDuties {
           "keepalived's address \(address) is not part of any VIP (add it under `vips:`, or it is lost when keepalived stops)"
         )
       }
-      if line.contains("}") { isInAddresses = false }
+      if first == "virtual_routes" {
+        isInRoutes = true
+        words.removeFirst()
+      }
+      if isInRoutes, !words.isEmpty, !words.contains(where: { isDestination($0, in: routes) }) {
+        found.insert(
+          "some of keepalived's virtual_routes are in no VIP's `routes` (add them, or they are lost when keepalived stops)"
+        )
+      }
+      if line.contains("}") { (isInAddresses, isInRoutes) = (false, false) }
     }
     return Array(found.sorted().prefix(maximumCount))
+  }
+
+  private static func isDestination(_ word: Substring, in routes: Set<AddressPrefix>) -> Bool {
+    if word.hasPrefix("default") { return routes.contains { $0.length == 0 } }
+    if let prefix: AddressPrefix = AddressPrefix(word) { return routes.contains(prefix) }
+    return routes.contains { $0.address == IPAddress(word.prefix { $0 != "/" }) }
   }
 }

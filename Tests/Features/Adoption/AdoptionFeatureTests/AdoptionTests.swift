@@ -82,8 +82,17 @@ import Testing
     let text =
       "virtual_ipaddress\r\n{\r\n192.0.2.1/24\r\n192.0.2.2 dev eth0\r\n}\r\nunicast_peer {\n192.0.2.3\n}\n! virtual_routes {"
     #expect(
-      KeepalivedDuties.losses(in: text, besides: [IPAddress("192.0.2.1")!]) == [
+      KeepalivedDuties.losses(in: text, besides: [IPAddress("192.0.2.1")!], routes: []) == [
         "keepalived's address 192.0.2.2 is not part of any VIP (add it under `vips:`, or it is lost when keepalived stops)"
       ])
+  }
+
+  @Test(arguments: [
+    ("203.0.113.0/24 via 192.0.2.1", false), ("default via 192.0.2.1", false), ("to 203.0.113.0/25 dev eth0", true),
+  ])
+  func `a virtual route is a loss unless a VIP has it`(line: String, isLost: Bool) {
+    let routes = Set(["203.0.113.0/24", "0.0.0.0/0"].compactMap { AddressPrefix($0) })
+    let text = "virtual_routes\n{\n\(line)\n}\npriority 100"
+    #expect(KeepalivedDuties.losses(in: text, besides: [], routes: routes).isEmpty != isLost)
   }
 }
