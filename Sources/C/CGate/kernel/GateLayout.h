@@ -49,7 +49,7 @@
 #define AFLOAT_GATE_FURTHER_INTERFACES 4096
 // Addresses that are guarded, over all slots.
 #define AFLOAT_GATE_ADDRESSES 4096
-// New connections without a socket that a successor remembers while it passes unknown ones on.
+// Connections without a socket that a successor remembers as its own while it passes unknown ones on.
 #define AFLOAT_GATE_OPENED 16384
 // Ports of services, each of which can be guarded, and addresses of members, which replicate.
 #define AFLOAT_GATE_PORTS 65536

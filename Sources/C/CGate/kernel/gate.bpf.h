@@ -14,6 +14,7 @@
 // kept. What else it does not know is dropped, because it may belong to another holder; the client repeats it. To find the way to
 // a client it asks in its own name. The new holder passes segments of connections that it does not know on to it, by its hardware
 // address; it answers the clients by itself. It relays the segments that it does not know either to the holder before it.
+// A flow through NAT belongs to the node that sends its segments: a gateway's flows move with their clients, and a container's stay.
 #pragma once
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
@@ -35,7 +36,7 @@ struct {
   __type(value, __u32);
 } afloat_slots SEC(".maps");
 
-// Connections that have opened here since a handover, with that handover's deadline. One that the kernel forwards, as to a
+// Connections that have opened or moved here since a handover, with that handover's deadline. One that the kernel forwards, as to a
 // container, has no socket here, and must not go to the previous holder. Beyond the limit the idlest one is forgotten.
 struct {
   __uint(type, BPF_MAP_TYPE_LRU_HASH);
@@ -114,7 +115,7 @@ static __always_inline int is_reply_by_nat(struct __sk_buff *packet, struct bpf_
   return is_v6 ? socket->src_ip6[3] != reply->ipv6.saddr[3] : socket->src_ip4 != reply->ipv4.saddr;
 }
 
-static __always_inline void note_forwarded(struct bpf_sock_tuple *reply, int is_v6) {
+static __always_inline void note_forwarded(struct bpf_sock_tuple *reply, int is_v6, __u64 handover) {
   struct bpf_sock_tuple tuple;
   __builtin_memset(&tuple, 0, sizeof tuple);
   if (is_v6) {
@@ -128,12 +129,12 @@ static __always_inline void note_forwarded(struct bpf_sock_tuple *reply, int is_
     tuple.ipv4.sport = reply->ipv4.dport;
     tuple.ipv4.dport = reply->ipv4.sport;
   }
-  __u64 value = any_handover;
-  bpf_map_update_elem(&afloat_opened, &tuple, &value, BPF_ANY);
+  __u64 *known = bpf_map_lookup_elem(&afloat_opened, &tuple);
+  if (!known || (*known != handover && *known != any_handover)) bpf_map_update_elem(&afloat_opened, &tuple, &handover, BPF_ANY);
 }
 
 // A TCP segment to or from an address of the slot, while its connections are kept (it is shut) or unknown ones are passed on
-// (it is open, and the segment comes in). `tuple` has the packet's addresses.
+// (it is open). `tuple` has the packet's addresses.
 static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enum direction direction, __u32 slot,
                                          int is_open, struct bpf_sock_tuple *tuple, int is_v6) {
   int otherwise = is_open ? pass() : TC_ACT_SHOT;
@@ -150,6 +151,11 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
     tuple->ipv4.dport = segment.target_port;
   }
   __u64 handover = word(slot, is_open ? AFLOAT_GATE_PASS : AFLOAT_GATE_RELAY);
+  // The previous holder would refuse the responses, because its NAT has not seen this segment.
+  if (is_open && direction == OUTPUT) {
+    if (is_reply_by_nat(packet, tuple, is_v6)) note_forwarded(tuple, is_v6, handover);
+    return pass();
+  }
   // With an ACK it answers a connection from here, which has no socket at this address if its source was translated.
   if (is_open && (segment.flags & flag_syn)) {
     bpf_map_update_elem(&afloat_opened, tuple, &handover, BPF_ANY);
@@ -158,7 +164,7 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
   // Where nobody listens any more an opening would be refused.
   if (is_opening) return state_of(packet, tuple, is_v6) ? pass() : otherwise;
   // This connection stays here if the VIP comes back.
-  if (!is_open && direction == OUTPUT && is_reply_by_nat(packet, tuple, is_v6)) note_forwarded(tuple, is_v6);
+  if (!is_open && direction == OUTPUT && is_reply_by_nat(packet, tuple, is_v6)) note_forwarded(tuple, is_v6, any_handover);
   // What comes by lo comes from here. What has a tag is judged again on its VLAN's interface, where the previous holder is. What
   // is for another host (a switch floods, and this interface listens to all) is none of ours.
   int may_forward = direction == INPUT && packet->ifindex != 1 && !packet->vlan_present && packet->pkt_type == packet_host &&
@@ -181,7 +187,7 @@ static __always_inline int judge_v4(struct __sk_buff *packet, __u32 at, enum dir
   __u32 slot = *found;
   int is_open = is_before(word(slot, AFLOAT_GATE_OPEN));
   // The rest is about connections: none to speak of, on most packets. Without a link-layer head nothing can be passed on.
-  if (is_open && (direction == OUTPUT || !at || !word(slot, AFLOAT_GATE_PASS))) return pass();
+  if (is_open && (!at || !word(slot, AFLOAT_GATE_PASS))) return pass();
   if (is_before(word(slot, AFLOAT_GATE_SERVE))) return pass();
   if (direction == OUTPUT && is_reset(packet, at)) return pass();
   int otherwise = is_open ? pass() : TC_ACT_SHOT;
@@ -238,7 +244,7 @@ static __always_inline int judge_v6(struct __sk_buff *packet, __u32 at, enum dir
   __u32 slot = *found;
   int is_open = is_before(word(slot, AFLOAT_GATE_OPEN));
   // As for IPv4.
-  if (is_open && (direction == OUTPUT || !at || !word(slot, AFLOAT_GATE_PASS))) return pass();
+  if (is_open && (!at || !word(slot, AFLOAT_GATE_PASS))) return pass();
   if (is_before(word(slot, AFLOAT_GATE_SERVE))) return pass();
   if (direction == OUTPUT && is_reset(packet, at)) return pass();
   int otherwise = is_open ? pass() : TC_ACT_SHOT;
@@ -250,7 +256,7 @@ static __always_inline int judge_v6(struct __sk_buff *packet, __u32 at, enum dir
     if (bpf_skb_load_bytes(packet, at + 8, &tuple.ipv6, 32)) return otherwise;
     return judge_segment(packet, upper.at, direction, slot, is_open, &tuple, 1);
   }
-  if (direction == INPUT || upper.protocol != IPPROTO_ICMPV6) return otherwise;
+  if (is_open || direction == INPUT || upper.protocol != IPPROTO_ICMPV6) return otherwise;
   return solicit_as_self(packet, at, upper.at, slot, &address);
 }
 
