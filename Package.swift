@@ -210,6 +210,7 @@ let targets: [[Target]] = [
     "Model",
     [
       module("Intents", ["Primitives"]),
+      module("Drains", ["Control", "Intents", "Primitives"], optimized: .forSize),
       module("Templates"),
       module("DebianPostgreSQL", ["Control", "Kernel", "Primitives"], optimized: .never),
       module("FirewallRules", ["APIModel", "Kernel", "Primitives"], optimized: .forSize),
@@ -223,6 +224,7 @@ let targets: [[Target]] = [
       module("APIModel", ["Primitives", "Control"]),
       tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
       tests("IntentsTests", ["Intents", "Primitives"]),
+      tests("DrainsTests", ["Control", "Drains", "Intents", "Primitives"]),
       tests(
         "SettingsTests", ["APIModel", "Control", "Primitives", "Settings", .product(name: "Yams", package: "Yams")]),
       tests("ControlTests", ["Control", "Primitives"]),
@@ -234,7 +236,7 @@ let targets: [[Target]] = [
         "AgentKit",
         [
           "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings",
-          "Succession", "TLS",
+          "Succession", "TLS", "Drains",
           .product(name: "Logging", package: "swift-log"),
         ]),
       module(
@@ -250,7 +252,7 @@ let targets: [[Target]] = [
         "Agent",
         [
           "API", "APIModel", "AgentKit", "Control", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents",
-          "Health", "Kernel", "Probes", "TLS", "WebAPI",
+          "Drains", "Health", "Kernel", "Probes", "TLS", "WebAPI",
           "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -260,7 +262,7 @@ let targets: [[Target]] = [
         "AgentTests",
         [
           "API", "APIModel", "Agent", "AgentKit", "Control", "Cryptography", "FirewallRules", "Intents", "Kernel",
-          "Primitives",
+          "Drains", "Primitives",
           "Quorum", "Settings", "Succession", "TLS", .product(name: "Logging", package: "swift-log"),
         ]),
     ]),
@@ -290,19 +292,18 @@ let targets: [[Target]] = [
   layer(
     "Features/Zone",
     [
-      module("Zone", ["Primitives", "Intents"]),
+      module("Zone", ["Primitives", "Intents", "Drains"]),
       module(
         "ZoneFeature",
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Settings",
-          "TLS",
-          "Zone",
+          "Drains", "TLS", "Zone",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
       tests(
         "ZoneFeatureTests",
-        ["APIModel", "AgentKit", "Control", "Intents", "Primitives", "Quorum", "Zone", "ZoneFeature"]),
-      tests("ZoneTests", ["Intents", "Primitives", "Zone"]),
+        ["APIModel", "AgentKit", "Control", "Drains", "Intents", "Primitives", "Quorum", "Zone", "ZoneFeature"]),
+      tests("ZoneTests", ["Drains", "Intents", "Primitives", "Zone"]),
     ]),
   layer(
     "Features/Sites",
@@ -450,7 +451,7 @@ let targets: [[Target]] = [
         "ApplyFeature",
         [
           "APIModel", "AgentKit", "Apply", "Control", "Cryptography", "Intents", "Kernel", "Neighbours", "Primitives",
-          "Settings", "TLS", "DebianPostgreSQL",
+          "Settings", "TLS", "DebianPostgreSQL", "Drains",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ], optimized: .never),
       tests("ApplyTests", ["Apply", "Primitives", "Simulator"]),
@@ -491,7 +492,8 @@ let targets: [[Target]] = [
       module(
         "Simulator",
         [
-          "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+          "Primitives", "Intents", "Drains", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode",
+          "Services",
           "Alerts", "Sites", "Apply", "Cloud", "Fitness", "Control", "Reporting", "Succession",
         ], optimized: .always),
       program(

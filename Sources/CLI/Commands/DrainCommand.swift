@@ -138,7 +138,9 @@ struct DrainCommand: ParsableCommand {
     var lastContact = Clock.monotonic
     while true {
       do {
-        let drains = try connection.client(timeout: .seconds(5)).get(Endpoints.drains)
+        // The list has no server that is cut off, and such a drain is finished at once.
+        let done: [APIDrain]? = answer.drain.flatMap { $0.phase == .drained ? [$0] : nil }
+        let drains: [APIDrain] = try done ?? connection.client(timeout: .seconds(5)).get(Endpoints.drains)
         lastContact = Clock.monotonic
         let drain = drains.first { $0.node == answer.node }
         let elapsed = (Clock.monotonic - started).nanoseconds / 1_000_000_000

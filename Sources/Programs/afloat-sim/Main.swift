@@ -25,6 +25,7 @@ struct Main {
     let vips = number("--vips").map { Int(clamping: $0) }
     let zone = number("--zone").map { Int(clamping: $0) }
     let zoneFault = plant.flatMap { ZoneFault(rawValue: $0) }
+    let drainFault: DrainFault? = plant.flatMap { DrainFault(rawValue: $0) }
     let applyFault = plant.flatMap { ApplyFault(rawValue: $0) }
     let steeringFault = plant.flatMap { SteeringFault(rawValue: $0) }
     let fitnessFault = plant.flatMap { FitnessFault(rawValue: $0) }
@@ -33,6 +34,7 @@ struct Main {
     let isSound = arguments.allSatisfy { argument in
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
+      case "--plant" where arguments.contains("--drains"): drainFault != nil
       case _ where arguments.contains("--drains"): argument == "--drains" || !argument.hasPrefix("-")
       case _ where arguments.contains("--alerts"): argument == "--alerts" || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--sites"): SiteSimulation.faults.contains(plant ?? "")
@@ -70,7 +72,7 @@ struct Main {
     }
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
-    if arguments.contains("--drains") { return search(DrainHistories(), seeds, from: first) }
+    if arguments.contains("--drains") { return search(DrainHistories(fault: drainFault), seeds, from: first) }
     if arguments.contains("--alerts") { return search(PlainWorld.alerts, seeds, from: first) }
     if arguments.contains("--sites") { return search(PlainWorld.sites(fault: plant), seeds, from: first) }
     if arguments.contains("--apply") { return search(ApplyHistories(fault: applyFault), seeds, from: first) }
@@ -96,7 +98,8 @@ struct Main {
                         [--quorum yes|no] [--plant FAULT]
              afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
-             afloat-sim --alerts|--drains [--seeds N] [--seed FIRST]
+             afloat-sim --alerts [--seeds N] [--seed FIRST]
+             afloat-sim --drains [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --sites|--apply|--cloud|--steering|--fitness|--placement|--writers [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --firewall
         --seeds      histories to run: 100, or 1 with --seed
@@ -109,7 +112,7 @@ struct Main {
         --service    a service with copies of its data, or one without, instead of the election
         --zone       so many servers and their core, instead of the election
         --alerts     the sending of alerts, instead of the election
-        --drains     drains whose owners die, instead of the election
+        --drains     the admission, progress and end of drains, instead of the election
         --sites      failover between sites, instead of the election
         --apply      one configuration for all members, instead of the election
         --cloud      the calls that move VIPs in a cloud, alone and with the election
@@ -123,6 +126,7 @@ struct Main {
     print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
     print("faults of services: \(ServiceWorld.faults.joined(separator: ", "))")
     print("faults of zones: \(ZoneFault.allCases.map(\.rawValue).joined(separator: ", "))")
+    print("faults of drains: \(DrainFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of sites: \(SiteSimulation.faults.joined(separator: ", "))")
     print("faults of apply: \(ApplyFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of clouds: \(PlainWorld.cloudFaults.joined(separator: ", "))")

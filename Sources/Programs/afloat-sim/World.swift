@@ -72,10 +72,11 @@ struct ZoneWorld: World {
 
 /// Drains whose owners die.
 struct DrainHistories: World {
+  let fault: DrainFault?
   var totals: [String: Int] = [:]
 
   mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
-    let outcome: DrainSimulation = DrainSimulation(seed: seed)
+    let outcome: DrainSimulation = DrainSimulation(seed: seed, fault: fault)
     totals.merge(outcome.counts, uniquingKeysWith: +)
     return (outcome.violation, outcome.log)
   }

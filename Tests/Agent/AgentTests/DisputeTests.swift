@@ -40,7 +40,7 @@ import Testing
     var events: [DisputeBook.Event] = []
     for second in 0...4 {
       let now = start + .seconds(Int64(second))
-      let received = reports.map { ($0.node, DrainProgress.Received(report: $0, at: now)) }
+      let received = reports.map { ($0.node, NodeReport.Received(report: $0, at: now)) }
       events += book.note(
         view, node: node, reports: Dictionary(received, uniquingKeysWith: { $1 }), now: now)
       if second < 3 { #expect(book.disputes.isEmpty, "a handover looks like that for a moment") }

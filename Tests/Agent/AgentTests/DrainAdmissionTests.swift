@@ -4,6 +4,7 @@ import APIModel
 import Agent
 import AgentKit
 import Control
+import Drains
 import Intents
 import Primitives
 import Testing
@@ -11,14 +12,17 @@ import Testing
 private let (n1, n2, n3) = (NodeName("n1")!, NodeName("n2")!, NodeName("n3")!)
 private let drain = DrainIntent(reason: "", sinceUnixNanoseconds: 1, by: "root")
 
-private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true, true, true]) -> [DrainProgress.Member]
+private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true, true, true]) -> [DrainAdmission
+  .Member]
 {
   [n1, n2, n3].enumerated().map { .init(name: $1, alive: alive[$0], mayHold: mayHold[$0]) }
 }
 
 extension DrainAdmission {
   fileprivate func refusal(of node: NodeName) -> Refusal? {
-    do { _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(risks(of: node)) } catch { return error }
+    do { _ = try RiskJudge(.drain, subject: "cannot drain \(node)").judge(objections(to: node).map(Risk.init)) } catch {
+      return error
+    }
     return nil
   }
 }

@@ -4,6 +4,7 @@ import APIModel
 import Agent
 import AgentKit
 import Control
+import Drains
 import Intents
 import Kernel
 import Primitives
@@ -20,9 +21,22 @@ private func report(_ node: NodeName, draining: [NodeName] = [n1], at: Instant =
     servers: [.init(pool: "app", server: "n1", member: n1, state: .drain, connections: 0)])
 }
 
-private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> DrainProgress {
+private struct Seen {
+  var members: [ClusterMember]
+  var reports: [NodeName: NodeReport.Received]
+  var now: Instant
+  var vipsWithoutRelief: [String] = []
+
+  func blockers(of node: NodeName) -> [APIBlocker] {
+    var progress = DrainProgress(of: node, sinceUnixNanoseconds: 7, members: members, reports: reports, now: now)
+    progress.vipsWithoutRelief = vipsWithoutRelief
+    return progress.blockers.map(APIBlocker.init)
+  }
+}
+
+private func progress(_ change: (inout Seen) -> Void = { _ in }) -> Seen {
   let now = Instant(nanoseconds: 10_000_000_000)
-  var progress = DrainProgress(
+  var progress = Seen(
     members: [n1, n2, n3].map { .init(name: $0, alive: true, mayHold: true) },
     reports: Dictionary(uniqueKeysWithValues: [n1, n2, n3].map { ($0, .init(report: report($0), at: now)) }), now: now)
   change(&progress)
@@ -86,6 +100,12 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
   @Test func `waits for a node that has not heard of it`() {
     let late = progress { $0.reports[n2]!.report.draining = [n3] }
     #expect(late.blockers(of: n1).map(\.detail) == ["has not learned of the drain yet"])
+  }
+
+  @Test(arguments: [6, 7] as [Int64]) func `believes no report on an earlier drain of the node`(since: Int64) {
+    let age = DrainClock.Age(node: n1, sinceUnixNanoseconds: since, elapsed: .zero)
+    let seen = progress { $0.reports[n2]!.report.clock = .init(unixNanoseconds: 0, drains: [age]) }
+    #expect(seen.blockers(of: n1).isEmpty == (since == 7))
   }
 
   @Test func `waits for VIPs, servers and clients, and says where`() {

@@ -18,7 +18,7 @@ import Testing
       of: n1, author: n2)
     try intents.setDrain(nil, of: n2, author: n1)
     let lines = """
-      drain/n1 1 n2 by=root@n2 deadline=7 on-deadline=force reason=kernel%20100%20%25 since=1795219200000000000 until-reboot=yes
+      drain/n1 1 n2 by=root@n2 deadline=7 on-deadline=force owner=reboot reason=kernel%20100%20%25 since=1795219200000000000 until-reboot=yes
       drain/n2 1 n1 -
       server/app/n3 1 n1 state=drain
 

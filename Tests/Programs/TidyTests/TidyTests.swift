@@ -20,6 +20,7 @@ import Testing
     "Reporting": ["ClusterNode", "Control", "Election", "Membership", "Primitives"],
     "Succession": ["Control", "Fitness", "Primitives"],
     "Intents": ["Primitives"],
+    "Drains": ["Control", "Intents", "Primitives"],
     "Services": ["Primitives"],
     "ACME": ["Primitives"],
     "Alerts": ["Primitives"],
@@ -29,7 +30,7 @@ import Testing
     "Direct": ["Control", "Primitives", "Wire"],
     "Cloud": ["Fitness", "Primitives"],
     "CloudClient": ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"],
-    "Zone": ["Primitives", "Intents"],
+    "Zone": ["Primitives", "Intents", "Drains"],
     "Sites": ["Primitives", "Quorum"],
     "DNS": ["Primitives"],
     "DNSClient": ["CLDNS", "Primitives", "Kernel", "Control", "WebAPI"],
@@ -51,7 +52,8 @@ import Testing
     ],
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
-      "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
+      "Primitives", "Intents", "Drains", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+      "Alerts",
       "Sites", "Apply", "Cloud", "Fitness", "Control", "Reporting", "Succession",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
@@ -78,15 +80,14 @@ import Testing
     "APIModel": ["Primitives", "Control"],
     "AgentKit": [
       "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings", "TLS",
-      "Succession",
+      "Drains", "Succession",
     ],
     "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
     "Agent": agentKit.union([
-      "API", "Cryptography", "FirewallRules", "Fitness", "Gate", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire",
-      "WebAPI",
+      "API", "Cryptography", "Drains", "FirewallRules", "Fitness", "Gate", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire", "WebAPI",
     ]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
-    "ZoneFeature": agentKit.union(["Zone", "Fitness", "Intents", "Cryptography", "TLS"]),
+    "ZoneFeature": agentKit.union(["Zone", "Drains", "Fitness", "Intents", "Cryptography", "TLS"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
     "CertificatesFeature": agentKit.union([
       "Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient", "Fitness",
@@ -95,7 +96,9 @@ import Testing
     "SteeringFeature": agentKit.union(["Fitness", "Intents"]),
     "DirectFeature": agentKit.union(["Direct", "Fitness", "Gate", "Wire"]),
     "PathsFeature": agentKit.union(["Fitness", "Paths", "Wire"]),
-    "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours", "TLS", "DebianPostgreSQL"]),
+    "ApplyFeature": agentKit.union([
+      "Apply", "Drains", "Intents", "Cryptography", "Neighbours", "TLS", "DebianPostgreSQL",
+    ]),
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "RuntimeAPI": [],
     "HAProxyFeature": agentKit.union(["RuntimeAPI"]),
@@ -123,7 +126,7 @@ import Testing
   ]
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
-    "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
+    "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Drains", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
     "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Paths", "Cache", "RuntimeAPI", "Reporting",
     "Succession",

@@ -2,6 +2,7 @@
 
 import re
 import time
+import uuid
 from pathlib import Path
 
 from lab import wait_until
@@ -46,13 +47,28 @@ def test_the_named_successor_takes_over_and_an_unfit_standby_refuses_the_drain(s
     assert n2.query("status")["drains"] == []
 
 
-def test_rolling_stops_at_a_member_that_loses_a_requirement_after_the_command(stage):
+def test_a_run_and_a_reboot_keep_a_member_drained_that_has_lost_a_requirement(stage):
     cluster = with_files(stage, 2, prefer="[n1, n2]")
     n1, n2 = cluster.agents
     done = n1.afloat("rolling", "--label", "core", "--timeout", "5s", "--", "rm", f"{n2.directory}/ready")
     assert done.returncode == 4, done.stdout + done.stderr
     assert "fails the requirement" in " ".join((done.stdout + done.stderr).split())
     assert cluster.holders() == [n1]
+
+    ready, boot = Path(n2.directory, "ready"), Path(n2.directory, "boot_id")
+    ready.touch()
+    assert n1.afloat("rolling", "--cancel").returncode == 0 and n1.afloat("undrain", "n2").returncode == 0
+    wait_until(lambda: placement(n1)["excluded"] == [], 10, "an eligible n2")
+    assert n1.afloat("drain", "n2", "--until-healthy").returncode == 0
+    n2.stop()
+    ready.unlink()
+    boot.write_text(f"{uuid.uuid4()}\n")
+    n2.start("unshare", "--mount", "sh", "-ec", f'mount --bind {boot} /proc/sys/kernel/random/boot_id; exec "$@"', "sh")
+    wait_until(lambda: not n1.query("status")["drains"][0]["until_reboot"], 20, "the reboot")
+    time.sleep(5)
+    assert n1.query("status")["drains"]
+    ready.touch()
+    wait_until(lambda: not n1.query("status")["drains"], 20, "the end of the drain")
 
 
 def test_rolling_stops_at_a_member_that_loses_its_default_route(stage):

@@ -52,6 +52,7 @@ def test_a_run_forces_its_drains_and_names_a_skipped_node(zone):
         other = next(one for one in servers if one is not server)
         options = ["--node", server.name, other.name, "--deadline", "1s", "--on-deadline", "force"]
         assert "exit status 1" in refused(n1.afloat("rolling", *options, "--", "false"))
+    assert "drained for a rolling run of n1" in refused(server.afloat("drain", "--until-healthy"))
     n1.afloat("rolling", "--resume", "--skip", "--detach")
     advice = f"run `afloat undrain {server.name}`"
     wait_until(lambda: advice in n1.afloat("rolling", "--status").stdout, 15, "the advice at the limit")

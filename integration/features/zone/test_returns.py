@@ -32,8 +32,14 @@ def locked_out(agent):
 def test_a_kept_key_works_only_from_its_address_and_until_it_is_revoked(zone):
     back, revoked, *others = zone.add(5)
     zone.reload(cluster=KEEPING)
-    succeeded(zone["n1"].afloat("label", back.name, "--add", "rack-4"))
+    succeeded(zone["n1"].afloat("server", f"app/{back.name}", "weight", "90"))
     cut_off(zone, [back, revoked])
+    succeeded(zone["n1"].afloat("label", back.name, "--add", "rack-4"))
+    assert f"{back.name} is drained" in succeeded(zone["n2"].afloat("drain", back.name))
+    assert "would return drained" in succeeded(zone["n3"].afloat("explain", "node", back.name))
+    assert "is back in service" in succeeded(zone["n3"].afloat("undrain", back.name))
+    succeeded(zone["n2"].afloat("server", f"app/{back.name}", "ready"))
+    assert f"miss this run: {back.name}" in succeeded(zone["n1"].afloat("rolling", "--node", back.name, others[0].name, "--", "true"))
     assert set(kept_keys(zone["n3"])) == {back.name, revoked.name}
     assert "KEPT KEY" in succeeded(zone["n2"].afloat("members", "--all"))
     succeeded(zone["n2"].afloat("forget", revoked.name))
@@ -49,6 +55,10 @@ def test_a_kept_key_works_only_from_its_address_and_until_it_is_revoked(zone):
     zone.lan.restore(back.host)
     zone.wait_for_answers([back, *others])
     assert zone.rows()[back.name]["labels"] == ["app", "rack-4"] and not kept_keys(zone["n1"]) and not locked_out(zone["n1"])
+    assert [one["weight"] for one in ask(zone["n1"], "pools")[0]["servers"] if one["name"] == back.name] == [90]
+    wait_until(lambda: all("has missed the rolling run" in agent.afloat("status").stdout for agent in zone.agents), 15, "the warning")
+    succeeded(zone["n2"].afloat("rolling", "--node", back.name, "--", "true"))
+    wait_until(lambda: "has missed" not in zone["n3"].afloat("status").stdout, 15, "the end of the warning")
 
 
 @pytest.mark.slow

@@ -81,6 +81,8 @@ def test_a_server_queues_for_its_reboot_and_returns_when_it_is_healthy(zone):
     assert ask(zone["n1"], "drains")[0]["until_healthy"]
     second.application.start()
     zone.wait_for_state(second.name, "alive")
+    assert not any("operator" in one["cause"] for agent in zone.agents for one in ask(agent, "events")
+                   if (one["kind"], one["subject"]) == ("undrained", second.name))
 
 
 def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):

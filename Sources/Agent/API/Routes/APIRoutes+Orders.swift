@@ -9,7 +9,8 @@ internal import Settings
 extension APIRoutes {
   /// Returns warnings.
   static func admit(_ order: APIServerRequest, _ agent: APIEnvironment) async throws -> [String] {
-    try checkServer(order, agent.configuration)
+    let kept: KeptServer? = NodeName(order.server).flatMap { agent.registry?.keptServer($0) }
+    try checkServer(order, agent.configuration, keptLabels: kept?.labels ?? [])
     guard order.state == .drain || order.state == .maint || order.weight == 0 else { return [] }
     let others: [APIServer] = await agent.sources().pools.filter { $0.name == order.pool }.flatMap(\.servers)
     let isLast: Bool = !others.contains { $0.name != order.server && $0.takesNewClients && !$0.isOutlier }
@@ -23,6 +24,12 @@ extension APIRoutes {
 
   static func preflight(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> Preflight {
     let sources = await environment.sources()
+    if let node = request.node, let kept: KeptServer = NodeName(node).flatMap({ environment.registry?.keptServer($0) })
+    {
+      return Preflight(steps: [
+        kept.drain == nil ? "nothing changes: \(node) is not drained" : "the drain of \(node) ends"
+      ])
+    }
     let known = [sources.node.text] + sources.members.map(\.name) + sources.drains.map(\.node)
     if let node = request.node, !known.contains(node) {
       guard let name = NodeName(node), environment.registry?.isServer(name) == true else {
@@ -37,7 +44,8 @@ extension APIRoutes {
     throw Refusal(.conflict, "cannot override pool \(detour.via): it forwards to site \(detour.site) automatically")
   }
 
-  static func checkServer(_ request: APIServerRequest, _ configuration: Configuration) throws {
+  /// `keptLabels` are those of a server that has only a kept key. It is in no pool until it returns.
+  static func checkServer(_ request: APIServerRequest, _ configuration: Configuration, keptLabels: [String]) throws {
     try refuseDetour(request.pool, configuration)
     guard let pool = configuration.pools.first(where: { $0.name == request.pool }) else {
       let known = configuration.pools.map(\.name).joined(separator: ", ")
@@ -47,7 +55,7 @@ extension APIRoutes {
       pool.discovery == nil
       ? pool.servers.contains { $0.name == request.server }
       : PoolConfiguration.Discovery.isServerName(request.server)
-    guard isKnown else {
+    guard isKnown || keptLabels.contains(where: { $0 == pool.labelled?.label }) else {
       if let name = pool.discovery?.name {
         throw Refusal(
           .notFound, "no such server: pool \(request.pool) names its servers after the IPs of \(name); see afloat pools"

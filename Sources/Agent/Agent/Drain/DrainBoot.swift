@@ -2,6 +2,7 @@
 // in which of them it heard of the drain.
 
 internal import AgentKit
+internal import Drains
 package import Intents
 internal import Kernel
 internal import Primitives

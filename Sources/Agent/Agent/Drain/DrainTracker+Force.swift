@@ -7,6 +7,7 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Dispatch
+internal import Drains
 internal import Intents
 internal import Kernel
 internal import Primitives

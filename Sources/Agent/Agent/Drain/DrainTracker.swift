@@ -3,6 +3,7 @@
 internal import AgentKit
 internal import Control
 internal import Dispatch
+internal import Drains
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -33,8 +34,8 @@ actor DrainTracker: AgentPart, ClusterReading {
   private var uses: [ServerName: Use] = [:]
   private var drainsSeen: [NodeName: DrainIntent]
   private var drained: Set<NodeName> = []
-  /// Authors of undrains that this node was asked for, until the event is written.
-  private var undrainedBy: [NodeName: String] = [:]
+  /// For the drains that this node ends, until the event is written.
+  private var endCauses: [NodeName: String] = [:]
   /// Whose drains this node has ended, or has tried to, since its configuration changed.
   var formerMembersSeen: Set<NodeName> = []
   /// Since when all members that are there have said so of a node with a drain.
@@ -122,7 +123,7 @@ actor DrainTracker: AgentPart, ClusterReading {
   func follow(_ plan: SupervisorPlan) { formerMembersSeen = [] }
 
   /// Nil ends the expectation.
-  func expectUndrain(of node: NodeName, by author: String?) { undrainedBy[node] = author }
+  func expectEnd(of node: NodeName, cause: String?) { endCauses[node] = cause }
 
   private static func orders(
     _ pools: [PoolConfiguration], _ intents: Intents, _ drains: [NodeName: DrainIntent],
@@ -163,36 +164,32 @@ actor DrainTracker: AgentPart, ClusterReading {
     controls.setDraining(drains[plan.node] != nil, for: .order)
     if let drain = drains[plan.node] { Self.note(drain, boot, controls) }
     for (node, drain) in drains.sorted(by: { $0.key < $1.key }) where before[node] == nil {
-      controls.record(
-        "draining", subject: node.text,
-        cause: "asked by \(drain.by.isEmpty ? "an operator" : drain.by)"
-          + (drain.reason.isEmpty ? "" : ": \(drain.reason)"))
+      controls.record("draining", subject: node.text, cause: drain.causeOfStart)
     }
-    for node in before.keys.sorted() where drains[node] == nil {
+    for (node, drain) in before.sorted(by: { $0.key < $1.key }) where drains[node] == nil {
       drained.remove(node)
       let isMember = plan.cluster.members.contains { $0.name == node } || view.isServer(node)
-      let by = undrainedBy.removeValue(forKey: node) ?? "an operator"
-      controls.record(
-        "undrained", subject: node.text, cause: isMember ? "asked by \(by)" : "the node is no longer a member")
+      let cause: String = endCauses.removeValue(forKey: node) ?? drain.causeOfEnd
+      guard view.registry?.keptServer(node) == nil else { continue }
+      controls.record("undrained", subject: node.text, cause: isMember ? cause : "the node is no longer a member")
     }
   }
 
   func noteDrained() {
     for node in drainsSeen.keys.sorted()
-    where !drained.contains(node) && view.progress(of: node).blockers(of: node).isEmpty {
+    where !drained.contains(node) && view.progress(of: node).blockers.isEmpty {
       drained.insert(node)
       controls.record("drained", subject: node.text, cause: "no VIPs or connections remain")
     }
   }
 
   /// A server is known to be quiet only up to `seenAt`, the time of the status.
-  private func servers(in status: BalancerStatus, at seenAt: Instant, of drains: [NodeName: DrainIntent]) -> [NodeReport
-    .Server]
+  private func servers(in status: BalancerStatus, at seenAt: Instant, of drains: [NodeName: DrainIntent]) -> [ServerUse]
   {
     let (clock, flows) = (Clock.monotonic, flows?.counts.flows ?? [:])
     var before = uses
     uses = [:]
-    var servers: [NodeReport.Server] = []
+    var servers: [ServerUse] = []
     for pool in plan.balancer?.pools ?? [] where !drains.isEmpty {
       let seen = status.pools.first { $0.name == pool.name }?.servers ?? []
       for (place, server) in pool.servers.enumerated() {

@@ -3,6 +3,7 @@
 internal import AgentKit
 internal import Control
 internal import Dispatch
+internal import Drains
 internal import Kernel
 internal import Primitives
 

@@ -27,7 +27,7 @@ package struct DisputeBook: Sendable {
 
   /// Looks at everything anew. Returns what has begun or ended.
   package mutating func note(
-    _ view: NodeView, node: NodeName, reports: [NodeName: DrainProgress.Received], now: Instant
+    _ view: NodeView, node: NodeName, reports: [NodeName: NodeReport.Received], now: Instant
   ) -> [Event] {
     guard let elector = view.elector else {
       self = DisputeBook()
@@ -74,7 +74,7 @@ package struct DisputeBook: Sendable {
   }
 
   private static func holders(
-    of vip: VIPStatus, _ node: NodeName, _ reports: [NodeName: DrainProgress.Received], _ now: Instant
+    of vip: VIPStatus, _ node: NodeName, _ reports: [NodeName: NodeReport.Received], _ now: Instant
   ) -> [NodeName] {
     var holders = Set(vip.rivals)
     if let holder = vip.holder { holders.insert(holder) }

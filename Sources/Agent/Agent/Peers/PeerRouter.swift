@@ -1,6 +1,7 @@
 // Hands everything that comes from other agents to the parts, one event at a time, and answers to the requests that wait for them.
 
 internal import AgentKit
+internal import Drains
 internal import Kernel
 internal import Primitives
 

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Kernel
 internal import Primitives
 

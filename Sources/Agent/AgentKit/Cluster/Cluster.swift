@@ -3,6 +3,7 @@
 
 internal import APIModel
 package import Control
+package import Drains
 package import Intents
 internal import Kernel
 package import Primitives
@@ -19,7 +20,7 @@ package final class Cluster: Sendable {
     package fileprivate(set) var poolsRevision: UInt64 = 0
 
     // The peer router, and the report loop for this member's own entry.
-    package var reports: [NodeName: DrainProgress.Received] = [:]
+    package var reports: [NodeName: NodeReport.Received] = [:]
     package var clockSkews = ClockSkews()
 
     // The drain tracker. Reports of peers correct its ages.
@@ -57,14 +58,14 @@ package final class Cluster: Sendable {
 
   package var state: State { shared.withLock { $0 } }
   package var plan: ClusterPlan { shared.withLock { $0.plan } }
-  package var reports: [NodeName: DrainProgress.Received] { shared.withLock { $0.reports } }
+  package var reports: [NodeName: NodeReport.Received] { shared.withLock { $0.reports } }
   package var drainClock: DrainClock { shared.withLock { $0.drainClock } }
   package var time: ClusterTime { shared.withLock { $0.clockSkews }.time(at: .now) }
 
   /// The reports that still prove something, this member's own among them.
   package var freshReports: [NodeName: NodeReport] {
     let now = Clock.monotonic
-    return reports.compactMapValues { now - $0.at <= DrainProgress.freshFor ? $0.report : nil }
+    return reports.compactMapValues { now - $0.at <= NodeReport.freshFor ? $0.report : nil }
   }
 
   package func update(_ change: (inout State) -> Void) { shared.withLock { change(&$0) } }
@@ -104,6 +105,18 @@ package final class Cluster: Sendable {
   package var refills: AsyncStream<Void> { poolChanges.stream }
 }
 
+package struct ClusterMember: Equatable, Sendable {
+  package var name: NodeName
+  /// False only where the elector says that it is dead.
+  package var alive: Bool
+  /// Voters may hold VIPs; witnesses and observers never do.
+  package var mayHold: Bool
+
+  package init(name: NodeName, alive: Bool, mayHold: Bool) {
+    (self.name, self.alive, self.mayHold) = (name, alive, mayHold)
+  }
+}
+
 /// Short names for the types that work on a cluster.
 package protocol ClusterReading {
   var cluster: Cluster { get }
@@ -113,16 +126,16 @@ extension ClusterReading {
   package var plan: ClusterPlan { cluster.plan }
   package var controls: any NodeControls { cluster.controls }
   package var peers: PeerChannel { cluster.peers }
-  package var reports: [NodeName: DrainProgress.Received] { cluster.reports }
+  package var reports: [NodeName: NodeReport.Received] { cluster.reports }
   package var freshReports: [NodeName: NodeReport] { cluster.freshReports }
   package var intents: Intents { cluster.overrides.intents }
 
-  package var members: [DrainProgress.Member] {
+  package var members: [ClusterMember] {
     let plan = plan
     let states = Dictionary(
       (controls.view.elector?.members ?? []).map { ($0.name, $0.state) }, uniquingKeysWith: { $1 })
     return plan.cluster.members.map { member in
-      DrainProgress.Member(
+      ClusterMember(
         name: member.name, alive: member.name == plan.node || states[member.name] != .dead,
         mayHold: member.role == .voter)
     }

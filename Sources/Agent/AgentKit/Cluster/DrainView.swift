@@ -2,6 +2,7 @@
 
 package import APIModel
 internal import Control
+package import Drains
 internal import Fitness
 package import Intents
 internal import Kernel
@@ -25,31 +26,61 @@ package struct DrainView: ClusterReading, Sendable {
     intents.drains.filter { !isServer($0.key) }.merging(registry?.drains ?? [:]) { $1 }
   }
 
+  /// The members report on each joined server apart.
+  private func reports(on node: NodeName) -> [NodeName: NodeReport.Received] {
+    isServer(node) ? registry?.reports(on: node) ?? [:] : reports
+  }
+
   package func progress(of node: NodeName) -> DrainProgress {
-    if let registry, registry.isServer(node) { return registry.progress(of: node) }
-    var progress: DrainProgress = DrainProgress(members: members, reports: reports, now: Clock.monotonic)
-    let held: [String] = progress.reports[node]?.report.vipsHeld ?? []
+    let (reports, fresh): ([NodeName: NodeReport.Received], [NodeName: NodeReport]) = (reports(on: node), freshReports)
+    let drain: DrainIntent? = isServer(node) ? registry?.drains[node] : intents.drain(of: node)
+    // A member counts while its agent speaks, even if its heartbeats do not arrive.
+    let present: [ClusterMember] = members.map {
+      ClusterMember(name: $0.name, alive: $0.alive || fresh[$0.name] != nil, mayHold: $0.mayHold)
+    }
+    var progress: DrainProgress = DrainProgress(
+      of: node, sinceUnixNanoseconds: drain?.sinceUnixNanoseconds, members: present, reports: reports,
+      now: Clock.monotonic)
+    guard let held: [String] = reports[node]?.report.vipsHeld, !held.isEmpty else { return progress }
     progress.vipsWithoutRelief = electedVIPs.filter { held.contains($0.name) && placement(of: $0).relief == nil }.map(
       \.name)
     return progress
   }
 
+  /// Set if the drain had to kill a service's unit.
+  package func error(of node: NodeName) -> String? {
+    let errors: [String] = (reports[node]?.report.services ?? []).compactMap(\.drainError)
+    return errors.isEmpty ? nil : errors.joined(separator: "; ")
+  }
+
+  /// The words of the VIPs' requirements that a member fails now. Nil if its results are unknown.
+  package func unmetRequirements(of node: NodeName) -> [String]? {
+    var unmet: [String] = []
+    for vip in electedVIPs where !vip.outsideChecks.isEmpty {
+      guard let own: Contender = placement(of: vip)[node], own.reason != .unreachable else { return nil }
+      // A member without results has met nothing.
+      unmet += vip.requires.enumerated().filter {
+        $1.kind.isOutside && (!own.isGraded || own.grades.bad.contains(.requirement($0)))
+      }.map(\.element.kind.words)
+    }
+    return unmet
+  }
+
   package func drains(only: NodeName?) -> [APIDrain] {
     let now = Clock.monotonic
     return all.filter { $0.key == only ?? $0.key }.sorted { $0.key < $1.key }.map { node, intent in
-      let progress = progress(of: node)
-      let blockers = progress.blockers(of: node)
+      let blockers: [APIBlocker] = progress(of: node).blockers.map(APIBlocker.init)
       let late = cluster.drainClock.isOver(node, intent, for: intent.gracePeriod, now: now)
       let since = localTime(of: node, intent, now)
-      let ended = progress.reports.values.reduce(0) { $0 + ($1.report.ended?[node.text] ?? 0) }
+      let ended = reports(on: node).values.reduce(0) { $0 + ($1.report.ended?[node.text] ?? 0) }
       return APIDrain(
         node: node.text, phase: blockers.isEmpty ? .drained : late ? .deadlinePassed : .draining, by: intent.by,
         reason: intent.reason, since: APITime(unixNanoseconds: since),
         deadline: intent.span.map {
           APITime(unixNanoseconds: since.addingReportingOverflow($0.nanoseconds).partialValue)
         },
-        untilReboot: intent.untilReboot, untilHealthy: intent.untilHealthy, blocking: blockers,
-        ended: ended == 0 ? nil : ended, error: progress.error(of: node))
+        untilReboot: intent.untilReboot, untilHealthy: intent.untilHealthy ? true : nil, blocking: blockers,
+        ended: ended == 0 ? nil : ended, error: error(of: node))
     }
   }
 

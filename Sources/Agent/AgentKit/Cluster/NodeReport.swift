@@ -2,37 +2,22 @@
 
 package import APIModel
 package import Control
+package import Drains
 internal import Kernel
 package import Primitives
 package import Quorum
 
 /// What one node knows of itself that drains elsewhere wait for.
 package struct NodeReport: Codable, Equatable, Sendable {
-  /// A server whose member is being drained, as this node's balancer sees it.
-  package struct Server: Codable, Equatable, Sendable {
-    package var pool: String
-    package var server: String
-    package var member: NodeName
-    package var state: ServerState
-    package var connections: Int
-    /// How long neither a connection nor a new request has been seen on it.
-    package var quiet: TimeSpan
-    /// Its checks call it up, and the last one passed at most this long ago. Nil otherwise.
-    package var passedAgo: TimeSpan?
+  package struct Received: Equatable, Sendable {
+    package var report: NodeReport
+    package var at: Instant
 
-    package init(
-      pool: String, server: String, member: NodeName, state: ServerState, connections: Int,
-      quiet: TimeSpan = .seconds(60)
-    ) {
-      self.quiet = quiet
-      self.pool = pool
-      self.server = server
-      self.member = member
-      self.state = state
-      self.connections = connections
-    }
+    package init(report: NodeReport, at: Instant) { (self.report, self.at) = (report, at) }
   }
 
+  /// An older report proves nothing.
+  package static let freshFor: TimeSpan = DrainProgress.freshFor
   /// A report lists at most this many servers, those with connections first.
   package static let maximumServerCount = 256
   package static let maximumVIPCount = 32
@@ -48,7 +33,7 @@ package struct NodeReport: Codable, Equatable, Sendable {
   /// By VIP of a draining node: the reason why a cloud may still send its clients there.
   package var vipsRouted: [String: String]?
   /// Nil while the balancer does not serve.
-  package var servers: [Server]?
+  package var servers: [ServerUse]?
   /// By VIP: members that say to hold it besides another one, as this node's elector hears or sees.
   package var rivals: [String: [NodeName]]?
   package var network: NetworkSights?
@@ -107,7 +92,7 @@ package struct NodeReport: Codable, Equatable, Sendable {
 
   package init(
     node: NodeName, intentsDigest: UInt64, draining: [NodeName] = [], vipsHeld: [String]? = nil,
-    servers: [Server]? = nil,
+    servers: [ServerUse]? = nil,
     clientConnections: Int = 0
   ) {
     self.node = node

@@ -1,6 +1,7 @@
 // Words for the operator who gives a node work again: the servers of that node that are down.
 
 internal import Control
+internal import Drains
 internal import Intents
 internal import Kernel
 package import Primitives
@@ -17,10 +18,13 @@ extension ClusterReading {
     let ordered = intents.servers(in: plan.balancer?.pools ?? [])
     // The roles of a service decide about the servers of its pools.
     for pool in plan.balancer?.pools ?? [] where pool.ofService == nil {
-      let seen = controls.view.balancer?.pools.first { $0.name == pool.name }?.servers ?? []
+      guard let status: PoolStatus = controls.view.balancer?.pools.first(where: { $0.name == pool.name }) else {
+        continue
+      }
       for server in pool.servers where server.member == node {
-        guard let state = seen.first(where: { $0.name == server.name }) else { continue }
+        guard let state = status.servers.first(where: { $0.name == server.name }) else { continue }
         switch state.state {
+        case .down where pool.excuses(server.name, in: status): break
         case .down:
           let cause = state.lastCheck.isEmpty ? "" : " (\(state.lastCheck))"
           down.words.append("\(pool.name)/\(server.name) is down\(cause)")

@@ -2,6 +2,7 @@
 
 package import APIModel
 package import Control
+package import Drains
 package import Intents
 package import Primitives
 package import Quorum
@@ -12,6 +13,20 @@ package protocol DrainControl: Sendable {
   func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer
   func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer
   func drains() async -> [APIDrain]
+  /// The drain belongs to this member's rolling run.
+  func drain(forRun request: APIDrainRequest) async throws
+  /// An owner ends its own drain, unless that has changed meanwhile. `cause` is for the event.
+  func end(_ drain: DrainIntent, of node: NodeName, cause: String) async throws
+}
+
+extension DrainControl {
+  package func drain(forRun request: APIDrainRequest) async throws {
+    throw Refusal(.conflict, "this node is no member")
+  }
+
+  package func end(_ drain: DrainIntent, of node: NodeName, cause: String) async throws {
+    throw Refusal(.conflict, "this node is no member")
+  }
 }
 
 /// The drains of a node that is neither a member nor a server.
@@ -43,6 +58,8 @@ package protocol ServerRegistry: Sendable {
   /// Rises with each `afloat invite --revoke`, on all members.
   var invitationRound: Int { get }
   func isServer(_ node: NodeName) -> Bool
+  /// Nil unless `forget_after` has removed the server, and it may still return.
+  func keptServer(_ node: NodeName) -> KeptServer?
 
   /// Puts the servers into the file's pools. A server that has lost its label stays while it is `inUse`.
   func fill(_ pools: [PoolConfiguration], _ cluster: ElectorConfiguration?, inUse: [LabelledPool: Set<String>])
@@ -56,11 +73,19 @@ package protocol ServerRegistry: Sendable {
   func risks(ofDrain node: NodeName, from origin: NodeName) -> [Risk]
   /// The change is in force here on return. The result spreads it, and returns the members that have not recorded it.
   func setDrain(_ intent: DrainIntent?, of node: NodeName) -> @Sendable () async -> [Unconfirmed]
-  func progress(of node: NodeName) -> DrainProgress
+  /// By member.
+  func reports(on node: NodeName) -> [NodeName: NodeReport.Received]
   func shareDrains(with peer: NodeName)
   /// Tells the other members how the servers of the `followed` drains are used here. `uses` is nil without the balancer's report.
   func report(
-    _ uses: [NodeReport.Server]?, of followed: [NodeName: DrainIntent], resetCounts: [String: Int], now: Instant)
+    _ uses: [ServerUse]?, of followed: [NodeName: DrainIntent], resetCounts: [String: Int], now: Instant)
+}
+
+package struct KeptServer: Sendable {
+  package let labels: [String]
+  package let drain: DrainIntent?
+
+  package init(labels: [String], drain: DrainIntent?) { (self.labels, self.drain) = (labels, drain) }
 }
 
 package struct LabelledPool: Hashable, Sendable {

@@ -4,12 +4,18 @@ package import APIModel
 internal import Control
 
 extension Explainer {
-  package func node(_ name: String, inZone: APIZoneServer? = nil) throws -> Explanation {
+  package func node(_ name: String, inZone: APIZoneServer? = nil, kept: APIKeptKey? = nil) throws -> Explanation {
     var result: Explanation
     if let member = member(name) {
       result = explain(member)
     } else if let inZone {
       result = explain(inZone)
+    } else if let kept {
+      result = begin("node", name, state: "removed", "\(name) is cut off or terminated, and has only a kept key")
+      result.why = ["cluster.forget_after has removed it"] + (kept.drained ? ["it would return drained"] : [])
+      result.changes = [
+        "it returns if it calls from \(kept.address) before \(kept.expires)", "`afloat forget \(name)` revokes its key",
+      ]
     } else if name == status.node || name == status.membership?.name {
       result = begin(
         "node", name, state: "alive",

@@ -129,7 +129,7 @@ actor BGPController: AgentPart, ClusterReading {
     guard own != nil || !heard.isEmpty else { return }
     let (view, now) = (controls.view, Clock.monotonic)
     let dead = Set((view.elector?.members ?? []).filter { $0.state == .dead }.map(\.name))
-    heard = heard.filter { now - $0.value.at <= DrainProgress.freshFor && !dead.contains($0.key) }
+    heard = heard.filter { now - $0.value.at <= NodeReport.freshFor && !dead.contains($0.key) }
     guard let own else { return }
     followRejoin(own, view, now: now)
     let vips = own.vips.reduce(into: [:]) { $0[$1.name] = observe($1, view) }

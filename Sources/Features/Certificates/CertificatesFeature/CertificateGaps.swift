@@ -32,7 +32,7 @@ struct CertificateGaps: Sendable {
 
   /// Returns the report to send. `voters` are those that are alive.
   mutating func step(voters: Set<NodeName>, now: Instant) -> Report? {
-    peers = peers.filter { voters.contains($0.key) && now - $0.value.at <= DrainProgress.freshFor }
+    peers = peers.filter { voters.contains($0.key) && now - $0.value.at <= NodeReport.freshFor }
     let wanted = Set(peers.values.flatMap(\.report.missing)).filter(coverage.serves)
     let sorted = wanted.sorted { ($0.listener, $0.name) < ($1.listener, $1.name) }
     let report = Report(

@@ -148,7 +148,7 @@ actor CloudController: AgentPart, ClusterReading {
   @discardableResult
   func advance() -> Bool {
     let (all, now) = (drivers.all, Clock.monotonic)
-    for (peer, last) in heard where now - last.at > DrainProgress.freshFor || isDead(peer) {
+    for (peer, last) in heard where now - last.at > NodeReport.freshFor || isDead(peer) {
       heard[peer] = nil
       for driver in all { driver.hear([:], from: peer) }
     }

@@ -154,7 +154,7 @@ actor SteeringController: AgentPart, ClusterReading {
     var own = reporter.report(plan, view, now: now)
     for (vip, fault) in faults { own?.vips[vip]?.fault = fault.rawValue }
     let living = Set(members.filter(\.alive).map(\.name))
-    heard = heard.filter { now - $0.value.at <= DrainProgress.freshFor && living.contains($0.key) }
+    heard = heard.filter { now - $0.value.at <= NodeReport.freshFor && living.contains($0.key) }
     heard[plan.node] = own.map { ($0, now) }
     let holders: [String: NodeName] = (view.elector?.vips ?? []).reduce(into: [:]) { $0[$1.name] = $1.holder }
     survey = SteeringSurvey(reports: heard.mapValues(\.report), holders: holders)

@@ -112,6 +112,8 @@ package struct ServerRecord: Codable, Equatable, Sendable {
   package private(set) var kept: Kept?
   package var facts: Stamped<ServerFacts>
   package var drain: Stamped<DrainIntent?>
+  /// The last rolling run that has passed the server over while its key was kept, until another run has handled it.
+  private var missed: Stamped<String?>?
 
   package init(
     serial: Serial, name: NodeName, labels: [String], address: IPAddress, facts: ServerFacts, _ now: WriteStamp
@@ -125,6 +127,17 @@ package struct ServerRecord: Codable, Equatable, Sendable {
     self.address = Stamped(value: address, stamp: now)
     self.facts = Stamped(value: facts, stamp: now)
     drain = Stamped(value: nil, stamp: first)
+  }
+
+  package var missedRun: String? { missed?.value }
+
+  package mutating func setMissedRun(_ run: String?, _ now: WriteStamp) {
+    var next: Stamped<String?> = missed ?? Stamped(value: nil, stamp: now)
+    next.set(run, now)
+    missed = next
+    // Release 0.3.0 has to get the same digest without this field. So another stamp shows the write to members that lack it.
+    // That stamp rises only a little, and so loses to every real write.
+    facts.set(facts.value, WriteStamp(time: facts.stamp.time, author: now.author))
   }
 
   mutating func move(to new: IPAddress?, against rival: IPAddress? = nil, _ now: WriteStamp) {
@@ -144,6 +157,7 @@ package struct ServerRecord: Codable, Equatable, Sendable {
     address.merge(other.address)
     facts.merge(other.facts)
     drain.merge(other.drain)
+    missed = [missed, other.missed].compactMap(\.self).max { $0.stamp < $1.stamp }
   }
 
   var digest: UInt64 {

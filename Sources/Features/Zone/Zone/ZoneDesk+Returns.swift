@@ -31,7 +31,7 @@ extension ZoneDesk {
   /// The part that removes these servers by `forgetAfter`. A server that was leaving loses its key, as it has asked.
   package func expiring(_ names: [NodeName], unixNow: Int64) -> RegisterPart {
     var part: RegisterPart = register.ending(names, at: unixNow)
-    for var record in names.compactMap({ register[$0] }) where record.drain.value?.isLeaving != true {
+    for var record in names.compactMap({ register[$0] }) where record.drain.value?.owner != .leave {
       guard let index: Int = part.ended.firstIndex(where: { $0.serial == record.serial }) else { continue }
       guard let rejoin, record.facts.value.keyIDs.contains(rejoin.keyID), let address = record.address.value else {
         part.ended[index].isExpiry = true

@@ -1,6 +1,7 @@
 // One core member's dealings with the servers of its zone, as a value that the agent and the simulator drive alike. The caller has
 // proved the identity of each connection; every call here concerns that identity alone.
 
+internal import Drains
 internal import Intents
 package import Primitives
 

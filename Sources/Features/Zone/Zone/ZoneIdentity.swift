@@ -22,7 +22,7 @@ package struct Invitation: Equatable, Sendable {
   /// The nonce of an invitation that replaces one server.
   package static func nonce(replacing serial: Serial) -> String { "r" + serial.description.prefix(11) }
 
-  func replaces(_ serial: Serial) -> Bool { nonce == Self.nonce(replacing: serial) }
+  package func replaces(_ serial: Serial) -> Bool { nonce == Self.nonce(replacing: serial) }
 }
 
 package struct ZoneIdentity: Equatable, Sendable {

@@ -75,6 +75,9 @@ package struct ZoneRegister: Equatable, Sendable {
     kept.values.filter { $0.name == name }.max { ($0.joined, $0.serial) < ($1.joined, $1.serial) }
   }
 
+  /// A server that has only a kept key stays known to operators' commands.
+  package func knownRecord(of name: NodeName) -> ServerRecord? { self[name] ?? keptRecord(of: name) }
+
   package var whole: RegisterPart {
     var part = RegisterPart(records: (Array(records.values) + kept.values).sorted { $0.serial < $1.serial })
     part.round = round

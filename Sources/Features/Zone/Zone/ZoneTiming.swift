@@ -1,5 +1,6 @@
 // The times that servers and core members count on in each other.
 
+internal import Drains
 internal import Intents
 package import Primitives
 

@@ -1,5 +1,6 @@
 // The promises about drains, and an operator who types only the commands that the status and the errors name.
 
+internal import Drains
 internal import Intents
 internal import Primitives
 internal import Zone
@@ -14,6 +15,7 @@ extension DrainSimulation {
       let drain: DrainIntent? = drains[machine.name]
       if machine.isHeld, drain?.owner != .operator { fail("\(machine.name) has lost an operator's drain") }
       if machine.mustStay, drain == nil { fail("\(machine.name) is back in service after a failure") }
+      if machine.isRunsWork, drain == nil { fail("another owner has ended the drain of a run on \(machine.name)") }
       guard let drain else { continue }
       let leader: Int? = members.first { machines[$0].name == drain.owner.runMember && isUp($0) }
       let isAtWork: Bool = machine.script?.made == drain || leader.map { works($0, on: index) } == true
@@ -25,6 +27,9 @@ extension DrainSimulation {
   }
 
   mutating func checkThatAllAreNamed() {
+    for index in machines.indices where drains[machines[index].name]?.awaitsHealth == true && isUp(index) {
+      if !isWorseThanBefore(index) { fail("\(machines[index].name) is healthy, but stays drained") }
+    }
     for machine in machines where drains[machine.name] != nil && !machine.isHeld {
       for member in members where !machines[member].watch.findings.contains(where: { $0.node == machine.name }) {
         fail("the status of \(machines[member].name) does not name the drain of \(machine.name)")

@@ -1,5 +1,6 @@
 // The owners of drains, as the commands and the agent drive them, and the faults that end them.
 
+internal import Drains
 internal import Intents
 internal import Primitives
 internal import Zone
@@ -27,8 +28,10 @@ extension DrainSimulation {
   mutating func actAtRandom() {
     let index: Int = Int(random.below(UInt64(machines.count)))
     let (name, isServer): (NodeName, Bool) = (machines[index].name, machines[index].serial != nil)
+    guard !machines[index].isKept else { return chance(2) ? hold(index) : chance(4) ? install(index) : readmit(index) }
     guard machines[index].isListed else { return isServer ? install(index) : () }
     guard isUp(index) else {
+      if isServer, chance(4) { return expire(index) }
       if isServer, chance(2) { install(index) } else if chance(4) { remove(index) } else { restart(index) }
       return
     }
@@ -39,6 +42,7 @@ extension DrainSimulation {
     case 5 where chance(2): hold(index)
     case 9 where chance(2): undrain(index)
     case 10: note("\(name) crashes, and boots"); restart(index)
+    case 12 where !isServer && chance(2): machines[index].mutedUntil = now + .seconds(40)
     case 11...12: note("\(name) is switched off"); stop(index)
     case 13 where !isServer: note("the agent of \(name) restarts"); restartAgent(index)
     case 13: machines[index].hasClient = true
@@ -51,15 +55,17 @@ extension DrainSimulation {
   // MARK: Operators
 
   mutating func hold(_ index: Int) {
-    var change: DrainChange = DrainChange(by: "anna", at: machines[index].name, isFromServer: false)
+    var change: DrainChange = DrainChange(
+      by: "anna", at: machines[index].name, isFromServer: false, usualDeadline: Self.usualDeadline)
     if let member: Int = members.first, chance(2) { change.origin = machines[member].name }
-    change.reason = "a new disk"
+    if storedDrain(index) == nil, chance(2) { change.user = Self.confusingUser } else { change.reason = "a new disk" }
     if request(change, index) { machines[index].isHeld = true }
   }
 
   mutating func undrain(_ index: Int) {
     record(nil, index)
-    (machines[index].isHeld, machines[index].mustStay, machines[index].isBroken) = (false, false, false)
+    (machines[index].isHeld, machines[index].mustStay, machines[index].isRunsWork) = (false, false, false)
+    machines[index].damage = .intact
   }
 
   // MARK: Scripts
@@ -67,13 +73,19 @@ extension DrainSimulation {
   mutating func beginScript(_ index: Int, leaves: Bool) {
     guard machines[index].script == nil else { return }
     let isServer: Bool = machines[index].serial != nil
-    var change: DrainChange = DrainChange(by: "root", at: machines[index].name, isFromServer: isServer)
+    var change: DrainChange = DrainChange(
+      by: "root", at: machines[index].name, isFromServer: isServer, usualDeadline: Self.usualDeadline)
     (change.reason, change.isLeaving) = (leaves ? "it leaves" : "updates", leaves)
     if isServer || !leaves { (change.deadline, change.onDeadline) = (drawDeadline(), chance(2) ? .force : nil) }
     change.untilHealthy = leaves ? change.onDeadline == .force : chance(2)
     change.untilReboot = leaves ? nil : true
     machines[index].script = Script(change: change, since: now)
     note("\(machines[index].name) begins to \(leaves ? "leave" : "reboot")")
+  }
+
+  private mutating func drawDamage(_ index: Int) -> Damage {
+    guard hasFaults, chance(4) else { return .intact }
+    return machines[index].serial == nil && chance(2) ? .program : .application
   }
 
   private mutating func drawDeadline() -> TimeSpan? { chance(2) ? nil : chance(5) ? .zero : .seconds(5) }
@@ -88,7 +100,7 @@ extension DrainSimulation {
     if script.isEmpty {
       guard !script.change.isLeaving else { return remove(index) }
       note("\(name) reboots", as: "reboots")
-      machines[index].isBroken = hasFaults && chance(6)
+      machines[index].damage = drawDamage(index)
       return restart(index)
     }
     guard now - script.since < Self.longestWait else { return note("the script of \(name) gives up") }
@@ -135,7 +147,7 @@ extension DrainSimulation {
   mutating func resume(_ member: Int, skipping: Bool) {
     for target in machines[member].run?.state.record.targets ?? [] where target.phase == .failed && !skipping {
       guard let index: Int = machines.firstIndex(where: { $0.name == target.name }) else { continue }
-      (machines[index].mustStay, machines[index].isBroken) = (false, false)
+      (machines[index].mustStay, machines[index].damage) = (false, .intact)
     }
     machines[member].run?.state.resume(skipping: skipping, now: now)
     note("the run of \(machines[member].name) is resumed\(skipping ? " with --skip" : "")")
@@ -171,7 +183,7 @@ extension DrainSimulation {
   }
 
   private func isDrained(_ name: NodeName, by run: Run) -> Bool {
-    drains[name].map { $0.owner.runMember != nil && $0.by == "\(run.author)@\(run.state.record.node)" } ?? false
+    drains[name]?.belongs(toRun: run.author, of: run.state.record.node) ?? false
   }
 
   private mutating func perform(_ job: RollingRun.Job, on name: NodeName, _ run: Run) -> String? {
@@ -179,18 +191,23 @@ extension DrainSimulation {
     let record: RollingRecord = run.state.record
     switch job {
     case .drain:
-      var change: DrainChange = DrainChange(by: run.author, at: record.node, isFromServer: false)
+      var change: DrainChange = DrainChange(
+        by: run.author, at: record.node, isFromServer: false, usualDeadline: Self.usualDeadline)
+      change.isFromRun = true
       (change.deadline, change.onDeadline) = (record.deadline, record.forces == true ? .force : nil)
       let before: DrainIntent? = drains[name]
       guard request(change, index) else { return run.state.explain(refusal: "max_draining", drained: Set(drains.keys)) }
       if before != nil, drains[name] != before { fail("a run has changed the earlier drain of \(name)") }
-    case .undrain: if isDrained(name, by: run) { self.record(nil, index) }
+    case .undrain:
+      guard isDrained(name, by: run) else { break }
+      machines[index].isRunsWork = false
+      self.record(nil, index)
     case .act:
       guard isDrained(name, by: run), isUp(index) else { return "the node is undrained or unreachable" }
-      machines[index].isBroken = hasFaults && chance(5)
+      (machines[index].damage, machines[index].isRunsWork) = (drawDamage(index), true)
       if record.reboots {
         restart(index)
-      } else if machines[index].isBroken {
+      } else if machines[index].damage != .intact {
         machines[index].mustStay = true
         note("the command for \(name) fails", as: "failed commands")
         return "exit status 1"
@@ -214,8 +231,8 @@ extension DrainSimulation {
       sight.isPastDeadline = isPastDeadline(drain)
     }
     (sight.blocker, sight.hasClients) = (isEmpty(index) ? nil : "not empty", hasClients(index))
-    if isUp(index) { (sight.heardAt, sight.boot) = (now, "\(machines[index].boot)") }
-    sight.checks = [("app", isUp(index) && !machines[index].isBroken ? now : nil)]
+    if isUp(index) { sight.boot = "\(machines[index].boot)" }
+    sight.health = health(index)
     return sight
   }
 }

@@ -1,12 +1,22 @@
 // Drains whose owners die at any step, on machines that reboot, vanish and are replaced, with clients that never leave.
-// `DrainChange`, `DrainWatch`, `RollingRun` and `ZoneDesk` decide. The members share one document of drains and one registry,
-// because other simulations cover their merges.
+// The module Drains, `RollingRun` and `ZoneDesk` decide. The members share one document of drains and one registry, because other
+// simulations cover their merges.
 
+internal import Drains
 internal import Intents
 internal import Primitives
 internal import Zone
 
 package struct DrainSimulation {
+  enum Damage { case intact, application, program }
+
+  /// The members' common view of one drain in this step.
+  struct Observed {
+    let since: Int64
+    let progress: DrainProgress
+    let blockers: [DrainBlocker]
+  }
+
   struct Machine {
     let name: NodeName
     /// Nil for a member.
@@ -18,7 +28,24 @@ package struct DrainSimulation {
     var hasStarted: Bool = false
     /// It has a connection that only force ends.
     var hasClient: Bool = false
-    var isBroken: Bool = false
+    /// By member.
+    var uses: [Use] = [Use(), Use(), Use()]
+    /// A member's clients at its VIPs.
+    var ownClients: Int = 5
+    var observed: Observed?
+    var damage: Damage = .intact
+    /// A member that has never met its VIP's requirement.
+    var neverRunsProgram: Bool = false
+    /// It met that requirement when its drain began.
+    var hadProgram: Bool = true
+    var healthWait: HealthWait?
+    /// `forget_after` has removed the server, and it may return.
+    var isKept: Bool = false
+    /// A run has acted on it, and neither that run nor an operator has ended the drain.
+    var isRunsWork: Bool = false
+    /// A member's reports are lost until then.
+    var mutedUntil: Instant = Instant(nanoseconds: 0)
+    var turn: DrainTurn = DrainTurn()
     /// An operator has asked for its drain.
     var isHeld: Bool = false
     /// A command or a deadline has failed, and nobody has asked for anything since.
@@ -29,32 +56,40 @@ package struct DrainSimulation {
   }
 
   static let usualDeadline: TimeSpan = .seconds(15)
+  /// An operator has the name of a run.
+  static let confusingUser: String = "rolling-0123abcd"
   private static let faultySeconds: Int = 240
   /// Owners that are still alive after the faults end within this many steps.
   private static let longestWork: Int = 2_000
 
   package private(set) var violation: String?
   package private(set) var log: [String] = []
-  package private(set) var counts: [String: Int] = ["seeds": 1]
+  package internal(set) var counts: [String: Int] = ["seeds": 1]
   var random: SeededRandom
   var now: Instant = Instant(nanoseconds: 0)
   var machines: [Machine] = []
   var hasFaults: Bool = true
   let maximumDraining: Int
+  let fault: DrainFault?
+  /// The drains of this step, with the members that know them already.
+  var newDrains: [NodeName: [Int]] = [:]
+  var turnID: UInt64 = 0
   private(set) var drains: [NodeName: DrainIntent] = [:]
   private var intents: Intents = Intents()
   private var desk: ZoneDesk
   private var joinCount: UInt8 = 0
   private let seed: UInt64
 
-  package init(seed: UInt64) {
-    (self.seed, random) = (seed, SeededRandom(seed: seed))
+  package init(seed: UInt64, fault: DrainFault? = nil) {
+    (self.seed, self.fault, random) = (seed, fault, SeededRandom(seed: seed))
     maximumDraining = 1 + Int(seed % 2)
     desk = ZoneDesk(
       node: Self.name("n1"), register: ZoneRegister(), reserved: .init(names: [], addresses: []), now: now)
+    desk.rejoin = RejoinTerms(span: .seconds(86_400), keyID: "key")
     machines = ["n1", "n2", "n3", "s1", "s2", "s3", "s4"].map { Machine(name: Self.name($0)) }
     for index in 3..<machines.count { install(index) }
     for index in machines.indices { machines[index].hasClient = chance(3) }
+    for index in members { machines[index].neverRunsProgram = chance(4) }
     for _ in 0..<Self.faultySeconds where violation == nil {
       if chance(4) { actAtRandom() }
       step(.seconds(1))
@@ -83,11 +118,15 @@ package struct DrainSimulation {
   }
 
   private mutating func step(_ span: TimeSpan) {
-    now = now + span
+    (now, newDrains) = (now + span, [:])
+    endTurn()
     for index in machines.indices where machines[index].isListed && isUp(index) {
       if !machines[index].hasStarted { start(index) }
       if let serial = machines[index].serial { desk.hear(serial, on: line(index), now: now) }
-      if drains[machines[index].name]?.awaitsHealth == true, !machines[index].isBroken { record(nil, index) }
+    }
+    for index in machines.indices where machines[index].isListed {
+      stepProgress(index)
+      awaitHealth(index)
     }
     if hasFaults { desk.sweep(now: now) }
     _ = desk.takeEffects()
@@ -125,19 +164,9 @@ package struct DrainSimulation {
     drain.span.map { age(of: drain) >= $0 + grace } ?? false
   }
 
-  func hasClients(_ index: Int) -> Bool {
-    let isForced: Bool = drains[machines[index].name].map { $0.onDeadline == .force && isPastDeadline($0) } ?? false
-    return machines[index].hasClient && isUp(index) && !isForced
-  }
-
-  /// A member must report that it is empty. A server need not.
-  func isEmpty(_ index: Int) -> Bool {
-    guard let drain: DrainIntent = drains[machines[index].name], age(of: drain) >= .seconds(2) else { return false }
-    return !hasClients(index) && (isUp(index) || machines[index].serial != nil)
-  }
-
   mutating func stop(_ index: Int) {
     (machines[index].upAt, machines[index].script, machines[index].watch) = (nil, nil, DrainWatch())
+    machines[index].healthWait = nil
     if let serial = machines[index].serial { desk.closed(line(index), of: serial) }
   }
 
@@ -155,7 +184,7 @@ package struct DrainSimulation {
     if let serial: Serial = machine.serial {
       machines[index].hasStarted =
         (try? desk.greet(
-          machine.name, serial: serial, on: line(index), from: address(index), facts(index), now: now,
+          machine.name, serial: serial, on: line(index), from: Self.address(index), facts(index), now: now,
           unixNow: now.nanoseconds)) != nil
       return readDrains()
     }
@@ -174,7 +203,8 @@ package struct DrainSimulation {
     machines[index].boot += 1
     do {
       try desk.join(
-        old.name, serial: serial, by: invitation, from: address(index), facts(index), now: now, unixNow: now.nanoseconds
+        old.name, serial: serial, by: invitation, from: Self.address(index), facts(index), now: now,
+        unixNow: now.nanoseconds
       )
     } catch { return }
     machines[index] = Machine(name: old.name, serial: serial, boot: old.boot + 1, isHeld: old.isHeld)
@@ -199,26 +229,44 @@ package struct DrainSimulation {
     (machines[index].isListed, machines[index].isHeld, machines[index].mustStay) = (false, false, false)
   }
 
+  /// `forget_after` removes a server that is off.
+  mutating func expire(_ index: Int) {
+    guard drains[machines[index].name]?.owner != .leave else { return remove(index) }
+    note("\(machines[index].name) has only a kept key", as: "kept keys")
+    stop(index)
+    desk.merge(desk.expiring([machines[index].name], unixNow: now.nanoseconds), now: now)
+    (machines[index].isListed, machines[index].isKept) = (false, true)
+    readDrains()
+  }
+
+  mutating func readmit(_ index: Int) {
+    guard let serial: Serial = machines[index].serial else { return }
+    do {
+      try desk.readmit(
+        machines[index].name, serial: serial, from: Self.address(index), facts(index), now: now,
+        unixNow: now.nanoseconds)
+    } catch { return fail("\(machines[index].name) cannot return: \(error)") }
+    note("\(machines[index].name) returns", as: "returns")
+    (machines[index].isListed, machines[index].isKept) = (true, false)
+    readDrains()
+    restart(index)
+  }
+
   // MARK: Drains
 
-  /// False if `max_draining` refuses it.
-  mutating func request(_ change: DrainChange, _ index: Int) -> Bool {
-    if let existing: DrainIntent = drains[machines[index].name] {
-      record(change.applied(to: existing, elapsed: age(of: existing)), index)
-      return true
-    }
-    let isServer: Bool = machines[index].serial != nil
-    let count: Int = machines.count { ($0.serial != nil) == isServer && drains[$0.name] != nil }
-    guard count < (isServer ? maximumDraining : 1) else { return false }
-    record(change.newDrain(on: desk.node, usualDeadline: Self.usualDeadline, unixNow: now.nanoseconds), index)
-    return true
+  func storedDrain(_ index: Int) -> DrainIntent? {
+    let name: NodeName = machines[index].name
+    return machines[index].isKept ? desk.register.keptRecord(of: name)?.drain.value : drains[name]
   }
 
   mutating func record(_ drain: DrainIntent?, _ index: Int) {
     let name: NodeName = machines[index].name
-    guard drain != drains[name] else { return }
+    guard drain != storedDrain(index), !(machines[index].isKept && fault == .dropsOrderForKeptKey) else { return }
+    if let drain, DrainOwner(inferredFrom: drain, isLeaving: drain.owner == .leave) != drain.owner {
+      fail("release 0.3.0 would give the drain of \(name) another owner")
+    }
     note(drain.map { "\(name) has a drain of \($0.owner) by \($0.by)" } ?? "\(name) has no drain")
-    if var server: ServerRecord = desk.register[name] {
+    if var server: ServerRecord = desk.register.knownRecord(of: name) {
       server.drain.set(drain, WriteStamp(time: now.nanoseconds, author: desk.node))
       desk.merge(RegisterPart(records: [server]), now: now)
     } else {
@@ -249,10 +297,10 @@ package struct DrainSimulation {
 
   private func line(_ index: Int) -> LineID { LineID(UInt64(index)) }
   private func facts(_ index: Int) -> ServerFacts {
-    ServerFacts(version: "1", boot: "\(machines[index].boot)", keyIDs: [])
+    ServerFacts(version: "1", boot: "\(machines[index].boot)", keyIDs: ["key"])
   }
 
-  private func address(_ index: Int) -> IPAddress {
+  static func address(_ index: Int) -> IPAddress {
     guard let address = IPAddress("192.0.2.\(index + 1)") else { preconditionFailure("too many machines") }
     return address
   }

@@ -194,7 +194,7 @@ final class ZoneFleet {
       checkLimit()
     }
     var intent: DrainIntent = DrainIntent(reason: "", sinceUnixNanoseconds: 0, by: author)
-    intent.isLeaving = isLeaving
+    if isLeaving { intent.owner = .leave }
     record.drain.set(intent, leader.stamp)
     leader.record(RegisterPart(records: [record])) {}
     return true

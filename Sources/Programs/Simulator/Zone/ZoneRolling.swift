@@ -1,5 +1,6 @@
 // A rolling run at the fleet's first member. Its command sometimes meets a termination, and the operator then skips that server.
 
+internal import Drains
 internal import Intents
 internal import Primitives
 internal import Zone
@@ -50,7 +51,7 @@ final class ZoneRolling {
     sight.drain = record?.drain.value.map { $0.by == Self.author ? .ours : .foreign(by: $0.by) } ?? .absent
     sight.life = target.serial.flatMap { fleet.leader.desk.roster[$0] }
     sight.isInDoubt = fleet.leader.desk.roster.isInDoubt(now: world.now)
-    sight.heardAt = sight.life.flatMap { $0.isSilent ? nil : $0.lastHeard }
+    sight.health.heardAt = sight.life.flatMap { $0.isSilent ? nil : $0.lastHeard }
     return sight
   }
 

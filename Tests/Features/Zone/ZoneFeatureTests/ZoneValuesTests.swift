@@ -2,6 +2,7 @@
 
 import AgentKit
 import Control
+import Drains
 import Intents
 import Primitives
 import Testing
@@ -67,16 +68,17 @@ import Zone
     let name = servers[1].name
     var losses: [PoolLoss] = []
     var admission = ServerAdmission(
-      servers: servers, shares: [:], usualLimit: 1, isOwnRequest: false)
-    #expect(admission.risks(of: name, losses: losses).first?.cause.contains("(web-1)") == true)
-    #expect(admission.risks(of: servers[20].name, losses: losses).isEmpty)
+      servers: servers.map { .init($0.name, labels: $0.labels.value, isDrained: $0.drain.value != nil) }, shares: [:],
+      usualLimit: 1)
+    #expect(admission.objections(to: name, losses: losses).first?.cause.contains("(web-1)") == true)
+    #expect(admission.objections(to: servers[20].name, losses: losses).isEmpty)
     admission.isOwnRequest = true
     admission.shares = ["app": .percent(9)]
-    #expect(admission.risks(of: name, losses: losses).first?.cause.contains("web-1") == false)
+    #expect(admission.objections(to: name, losses: losses).first?.cause.contains("web-1") == false)
     admission.shares = ["app": .percent(10)]
-    #expect(admission.risks(of: name, losses: losses).isEmpty)
+    #expect(admission.objections(to: name, losses: losses).isEmpty)
     losses = [PoolLoss(pool: "p", total: 2, left: 0, missing: ["web-1 is drained"])]
-    #expect(admission.risks(of: name, losses: losses).first?.cause.contains("pool p") == true)
+    #expect(admission.objections(to: name, losses: losses).first?.cause.contains("pool p") == true)
   }
 
   @Test func theLargestPieceOfARegisterFitsAFrame() throws {
@@ -90,9 +92,11 @@ import Zone
       address: IPAddress("2001:db8:1111:1111:1111:1111:1111:1111")!,
       facts: ServerFacts(version: fact, boot: fact, keyIDs: Array(repeating: fact, count: ServerFacts.maximumKeyCount)),
       stamp)
-    record.drain.set(
-      DrainIntent(reason: text, sinceUnixNanoseconds: 1, deadlineUnixNanoseconds: 2, onDeadline: .force, by: text),
-      stamp)
+    var drain = DrainIntent(
+      reason: text, sinceUnixNanoseconds: 1, deadlineUnixNanoseconds: 2, onDeadline: .force, by: text)
+    (drain.owner, drain.unmetRequirements) = (.rolling(member: longName), Array(repeating: .max, count: 16))
+    record.drain.set(drain, stamp)
+    record.setMissedRun(String(text.prefix(100)), stamp)
     var part = RegisterPart(records: Array(repeating: record, count: 100))
     part.ended = Array(repeating: register([record]).ending([longName], at: 1).ended[0], count: 1_024)
     for index in part.ended.indices { part.ended[index].isExpiry = true }
@@ -109,7 +113,7 @@ import Zone
   }
 
   @Test func theLargestReportsOnServersFitAFrame() throws {
-    var use = NodeReport.Server(
+    var use = ServerUse(
       pool: longName.text, server: longName.text, member: longName, state: .starting, connections: 1)
     use.passedAgo = .zero
     var report = NodeReport(node: longName, intentsDigest: 0, draining: [longName])

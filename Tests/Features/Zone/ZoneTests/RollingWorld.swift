@@ -1,5 +1,6 @@
 // A small cluster for tests of `RollingRun`. Its machines take time to drain and to return, and it objects to every unsafe order.
 
+import Drains
 import Primitives
 import Testing
 import Zone
@@ -96,13 +97,13 @@ struct RollingWorld {
     sight.isPastDeadline = machine.isPastDeadline
     sight.hasLeft = machine.hasLeft
     (sight.life, sight.isInDoubt) = (machine.life, machine.isInDoubt)
-    sight.detectionTime = machine.detectionTime
+    sight.health.detectionTime = machine.detectionTime
     sight.drain = machine.drain
     sight.blocker = now >= machine.emptyAt ? nil : "1 connection"
-    sight.heardAt = isUp || !run.record.reboots ? now : nil
+    sight.health.heardAt = isUp || !run.record.reboots ? now : nil
     sight.boot = "\(machine.actionCount - (isUp ? 0 : 1))"
     // A slow check still shows its last pass from before the action.
-    sight.checks = [("app", isUp && !machine.isBroken ? now : machine.upAt - .seconds(1))]
+    sight.health.checks = [("app", isUp && !machine.isBroken ? now : machine.upAt - .seconds(1))]
     return sight
   }
 }

@@ -34,7 +34,7 @@ import Zone
     var (record, intent) = (
       zone.desk.register[zone.name(server)]!, DrainIntent(reason: "", sinceUnixNanoseconds: 0, by: "root")
     )
-    (intent.isLeaving, intent.untilReboot) = (isLeaving, untilReboot)
+    (intent.owner, intent.untilReboot) = (isLeaving ? .leave : untilReboot ? .reboot : .operator, untilReboot)
     record.drain.set(ends ? nil : intent, WriteStamp(time: 9, author: zone.name(9)))
     zone.desk.merge(RegisterPart(records: [record]), now: zone.now)
   }

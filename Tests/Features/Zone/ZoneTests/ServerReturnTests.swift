@@ -35,7 +35,7 @@ private let day: Int64 = 86_400_000_000_000
   func drain(isLeaving: Bool = false) throws {
     var record: ServerRecord = try #require(desk.register[name])
     var drain: DrainIntent = DrainIntent(reason: "a new disk", sinceUnixNanoseconds: 2, by: "root@n1")
-    drain.isLeaving = isLeaving ? true : nil
+    if isLeaving { drain.owner = .leave }
     record.drain.set(drain, WriteStamp(time: 2, author: name))
     desk.merge(RegisterPart(records: [record]), now: now)
   }
@@ -62,6 +62,19 @@ private let day: Int64 = 86_400_000_000_000
     #expect(
       record.labels.value == ["app"] && record.drain.value?.reason == "a new disk" && record.address.value == home)
     #expect(desk.keptKeys(unixNow: day).isEmpty && desk.lockedOut(now: now).isEmpty)
+  }
+
+  @Test func aMissedRunOutlastsTheReturnAndARelayThatDropsIt() throws {
+    expire()
+    var record: ServerRecord = try #require(desk.register.knownRecord(of: name))
+    let (before, digest): (ServerRecord, UInt64) = (record, desk.register.digest)
+    record.setMissedRun("a run", WriteStamp(time: day + 1, author: name))
+    desk.merge(RegisterPart(records: [record, before]), now: now)
+    #expect(desk.register.digest != digest && call() == nil && desk.register[name]?.missedRun == "a run")
+    var returned: ServerRecord = try #require(desk.register[name])
+    returned.setMissedRun(nil, WriteStamp(time: 3 * day, author: name))
+    desk.merge(RegisterPart(records: [returned, record]), now: now)
+    #expect(desk.register[name]?.missedRun == nil)
   }
 
   @Test func aGreetingAloneNeverAdmitsAKeptKey() {

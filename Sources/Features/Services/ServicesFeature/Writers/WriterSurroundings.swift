@@ -25,7 +25,7 @@ struct WriterSurroundings {
       (members, voters, granters) = ([context.plan.node], [context.plan.node], VoterLists([context.plan.node]))
       return
     }
-    let (all, set): ([DrainProgress.Member], VoterSet) = (cluster.members, cluster.voterSet)
+    let (all, set): ([ClusterMember], VoterSet) = (cluster.members, cluster.voterSet)
     members = all.map(\.name)
     voters = Set(set.names + set.former).sorted()
     guard set.names.count == 2, !set.isRecovering else {

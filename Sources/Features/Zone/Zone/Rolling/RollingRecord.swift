@@ -1,5 +1,6 @@
 // The part of a rolling run that outlives the agent. It is on the disk before any step that it describes is taken.
 
+internal import Drains
 internal import Intents
 package import Primitives
 

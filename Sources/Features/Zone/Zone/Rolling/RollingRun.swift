@@ -1,6 +1,7 @@
 // The decisions of `afloat rolling`. Each target is drained, acted on, awaited and undrained; the first failure stops the run.
 // Phases advance by the state that the cluster shows, not by answers, so a restart between any two steps loses nothing.
 
+internal import Drains
 package import Primitives
 
 package struct RollingRun: Sendable {
@@ -36,8 +37,7 @@ package struct RollingRun: Sendable {
     /// It is missing, and `max_draining` no longer counts it.
     var hasLostTurn: Bool = false
     var retryAt: Instant?
-    var rebootedAt: Instant?
-    var healthySince: Instant?
+    var health: HealthWait?
     var obstacle: String?
   }
 
@@ -180,7 +180,7 @@ package struct RollingRun: Sendable {
       record.targets[index].action == .begun
     {
       record.targets[index].action = .succeeded
-      watches[index].rebootedAt = now
+      watches[index].health = HealthWait(since: now)
     }
     let target = record.targets[index]
     if let cause = target.skipCause { return pass(index, cause, sight, now) }
@@ -257,7 +257,7 @@ package struct RollingRun: Sendable {
       if hasLostTurn { return wait(index, "it was not started", "another server has not come back", now) }
       if record.reboots {
         // The boot id of a silent machine may be that of its former life.
-        guard sight.heardAt != nil, let boot = sight.boot else {
+        guard sight.health.heardAt != nil, let boot = sight.boot else {
           return wait(index, "it could not be rebooted", "its agent is unreachable", now)
         }
         record.targets[index].boot = boot
@@ -273,26 +273,25 @@ package struct RollingRun: Sendable {
     if sight.drain == .absent {
       return enter(.failed, index, now, cause: "the node was undrained outside this run before it was healthy again")
     }
-    let isInOldLife = record.targets[index].action != .succeeded
-    let unchanged = sight.heardAt == nil ? "its agent is unreachable" : "it has not rebooted"
-    if let lack = isInOldLife ? unchanged : sight.lack(after: watches[index].rebootedAt ?? watches[index].since) {
-      watches[index].healthySince = nil
-      return wait(index, "it did not come back", lack, now)
+    guard record.targets[index].action == .succeeded else {
+      let cause: String = sight.health.heardAt == nil ? "its agent is unreachable" : "it has not rebooted"
+      return wait(index, "it did not come back", cause, now)
     }
-    let since = watches[index].healthySince ?? now
-    watches[index].healthySince = since
-    watches[index].obstacle = nil
-    guard now - since >= sight.settling else { return }
-    let span: TimeSpan = min(sight.detectionTime, record.longestSettling)
-    guard now - since < span else { return enter(.undraining, index, now) }
-    watches[index].obstacle = "it must meet its VIPs' requirements for \(span.milliseconds / 1_000) s"
+    var health: HealthWait = watches[index].health ?? HealthWait(since: watches[index].since)
+    let state: HealthWait.State = health.observe(sight.health, longestDetection: record.longestSettling, now: now)
+    watches[index].health = health
+    switch state {
+    case .unhealthy(let lack): wait(index, "it did not come back", lack, now)
+    case .settling(let note): watches[index].obstacle = note
+    case .healthy: enter(.undraining, index, now)
+    }
   }
 
   private mutating func awaitClients(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     switch sight.drain {
     case .ours:
       // A restart of this member may lie between the last sign of health and this step.
-      if let lack = sight.lack(after: Instant(nanoseconds: .min)) {
+      if let lack = sight.health.lack(after: Instant(nanoseconds: .min)) {
         return wait(index, "it did not come back", lack, now)
       }
       insist(on: .undrain, index, now)

@@ -1,5 +1,6 @@
 // The cluster's present knowledge of one target of a rolling run.
 
+package import Drains
 package import Primitives
 
 package struct RollingSight: Sendable {
@@ -25,21 +26,12 @@ package struct RollingSight: Sendable {
   package var isNeeded = false
   /// Its drain had to kill a service's unit.
   package var drainError: String?
-  /// The last word of its agent; nil while that is silent.
-  package var heardAt: Instant?
   /// Nil for a core member.
   package var life: ServerLife?
   /// See `Roster.isInDoubt`.
   package var isInDoubt: Bool = false
   package var boot: String?
-  /// A lack of health besides its checks.
-  package var ailment: String?
-  /// One for each pool and core member. `passedAt` is nil while the check fails.
-  package var checks: [(name: String, passedAt: Instant?)] = []
-  /// Its health has to last this long, since a restarted voter grants no lease at first.
-  package var settling = TimeSpan.zero
-  /// The slowest requirement of its VIPs shows a failure within this time.
-  package var detectionTime: TimeSpan = .zero
+  package var health: DrainHealth = DrainHealth()
   /// Nil once it takes clients.
   package var idleCause: String?
 
@@ -54,12 +46,5 @@ package struct RollingSight: Sendable {
   /// False while another machine may have its address.
   func ownsAddress(since moment: Instant, now: Instant) -> Bool {
     hasRun(since: moment) && life?.ownsAddress(now: now) != false
-  }
-
-  /// Nil if it is healthy. Only signs of life from after `moment` count.
-  package func lack(after moment: Instant) -> String? {
-    guard let heardAt, heardAt > moment else { return "its agent is unreachable" }
-    return ailment
-      ?? checks.first { $0.passedAt ?? moment <= moment }.map { "waiting for the health check of \($0.name)" }
   }
 }

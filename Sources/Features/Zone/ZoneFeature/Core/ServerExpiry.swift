@@ -91,7 +91,11 @@ final class ServerExpiry: AgentPart, ClusterReading {
       guard present.first == plan.node, voterSet.hasMajority(present.contains) else { continue }
       let invalid: [Serial] = await agreed(invalidKeys, by: present.dropFirst(), .tellInvalidKeys)
       let ends: RegisterPart = orders.core.zone.desk.ending(keptKeys: invalid, unixNow: Clock.unixNanoseconds)
-      if !ends.isEmpty { _ = await orders.core.record(ends)() }
+      if !ends.isEmpty {
+        let kept: [Serial: ServerRecord] = orders.core.zone.register.kept
+        _ = await orders.core.record(ends)()
+        try? await orders.core.endOrders(of: ends.ended.compactMap { kept[$0.serial]?.name })
+      }
       let serials: [Serial] = await agreed(expired, by: present.dropFirst(), .tellExpired)
       let register = orders.core.zone.register
       var order = APIZoneOrder(names: serials.filter(register.counts).compactMap { register.records[$0]?.name.text })

@@ -4,6 +4,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -19,7 +20,7 @@ struct ServerReports {
   static let maximumPoolCount = 8
 
   /// By server and reporting member.
-  var received: [NodeName: [NodeName: DrainProgress.Received]] = [:]
+  var received: [NodeName: [NodeName: NodeReport.Received]] = [:]
   var next = Instant(nanoseconds: 0)
 }
 
@@ -40,7 +41,7 @@ extension ZoneCore {
   /// Members whose agents do not report here. They may be dead, or may serve clients behind a partition.
   var unheardMembers: [MemberConfiguration] {
     plan.cluster.members.filter {
-      $0.name != plan.node && reports[$0.name].map({ Clock.monotonic - $0.at > DrainProgress.freshFor }) ?? true
+      $0.name != plan.node && reports[$0.name].map({ Clock.monotonic - $0.at > NodeReport.freshFor }) ?? true
     }
   }
 
@@ -54,19 +55,13 @@ extension ZoneCore {
   }
 
   func risks(ofDrain node: NodeName, from origin: NodeName) -> [Risk] {
-    if let isolation {
-      let remedy =
-        origin == node
-        ? "this server cannot reach any member on the majority side: fix that"
-        : "run this on a member on the majority side"
-      return [Risk(.memberUnaware, isolation, remedy: remedy)]
-    }
     let servers: [ServerRecord] =
       zone.desk.counted.filter { $0.name != node } + [zone.register[node]].compactMap(\.self)
-    return ServerAdmission(
-      servers: servers, shares: plan.drainShares, usualLimit: plan.maximumDraining, isOwnRequest: origin == node
-    )
-    .risks(of: node, losses: drainView.losses(of: node, for: origin))
+    var admission: ServerAdmission = ServerAdmission(
+      servers: servers.map { .init($0.name, labels: $0.labels.value, isDrained: $0.drain.value != nil) },
+      shares: plan.drainShares, usualLimit: plan.maximumDraining)
+    (admission.isOwnRequest, admission.isolation) = (origin == node, isolation)
+    return admission.objections(to: node, losses: drainView.losses(of: node, for: origin)).map(Risk.init)
   }
 
   /// A leaving server asks only every 5 to 7 s, and a rolling run would take each free turn before it.
@@ -91,20 +86,14 @@ extension ZoneCore {
     }.keys.min()
   }
 
-  func progress(of node: NodeName) -> DrainProgress {
-    // A member counts while its agent speaks, even if its heartbeats do not arrive.
-    let members = members.map { member in
-      let speaks = reports[member.name].map { Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
-      return DrainProgress.Member(name: member.name, alive: member.alive || speaks, mayHold: member.mayHold)
-    }
-    return DrainProgress(
-      members: members, reports: serverReports.withLock { $0.received[node] } ?? [:], now: Clock.monotonic)
+  func reports(on node: NodeName) -> [NodeName: NodeReport.Received] {
+    serverReports.withLock { $0.received[node] } ?? [:]
   }
 
   var drains: [NodeName: DrainIntent] { zone.state.drains }
 
   func setDrain(_ intent: DrainIntent?, of node: NodeName) -> @Sendable () async -> [Unconfirmed] {
-    guard var server = zone.register[node] else { return { [] } }
+    guard var server = zone.register.knownRecord(of: node) else { return { [] } }
     server.drain.set(intent, zoneStamp)
     return record(RegisterPart(records: [server]))
   }
@@ -115,7 +104,7 @@ extension ZoneCore {
   }
 
   func report(
-    _ uses: [NodeReport.Server]?, of followed: [NodeName: DrainIntent], resetCounts: [String: Int], now: Instant
+    _ uses: [ServerUse]?, of followed: [NodeName: DrainIntent], resetCounts: [String: Int], now: Instant
   ) {
     // A drain that has come during the step has no order yet, and would be reported as finished.
     let (drains, node) = (zone.state.drains.filter { followed[$0.key] == $0.value }, plan.node)

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -44,7 +45,8 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     let (peers, controls) = (cluster.peers, cluster.controls)
     let ports = ZoneKeeper.Ports(
       spread: { peers.send(Message.zone($0), to: nil) }, record: { controls.record($0, subject: $1, cause: $2) },
-      registerChanged: cluster.refillPools, time: { cluster.time })
+      registerChanged: cluster.refillPools, time: { cluster.time },
+      clearOrders: { try? await Self.clearOrders(of: [$0], cluster) })
     zone = ZoneKeeper(ZonePlan(cluster.plan), store: store, wake: try WakeUp(), ports)
     self.cluster = cluster
   }
@@ -55,18 +57,19 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
 
   /// `only`: the view is for this server's row alone.
   func zoneView(only: NodeName? = nil) -> ZoneView {
-    let drained = zone.state.drains.keys.filter { $0 == only ?? $0 && progress(of: $0).blockers(of: $0).isEmpty }
+    let drained = zone.state.drains.keys.filter { $0 == only ?? $0 && drainView.progress(of: $0).blockers.isEmpty }
     return ZoneView(
       desk: zone.desk, keyID: zone.plan.keys.ids[0], drained: Set(drained), pools: plan.balancer?.pools ?? [],
       status: controls.view.balancer,
       now: Clock.monotonic, unixNow: cluster.time.strictUnixNanoseconds)
   }
 
+  /// Servers with only a kept key are among them.
   func servers(_ names: [String]) throws -> [ServerRecord] {
     guard !names.isEmpty else { throw Refusal(.invalid, "name at least one server") }
     let register = zone.register
     return try Set(names).sorted().map { name in
-      if let record = NodeName(name).flatMap({ register[$0] }) { return record }
+      if let record = NodeName(name).flatMap(register.knownRecord) { return record }
       guard plan.cluster.members.contains(where: { $0.name.text == name }) else {
         throw Refusal(.notFound, "there is no server \(name) (run `afloat members --all` to list the servers)")
       }
@@ -187,6 +190,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     guard hasServers else { return }
     let summary = zoneView().summary
     sources.shown.zone = summary
+    sources.conditions += missedRuns
     for member in deafUntil.withLock({ $0 }).filter({ $0.value > Clock.monotonic }).keys.sorted() {
       sources.conditions.append(
         Condition(

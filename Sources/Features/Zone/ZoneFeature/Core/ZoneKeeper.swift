@@ -36,6 +36,7 @@ final class ZoneKeeper: Sendable {
     var record: @Sendable (_ kind: String, _ subject: String, _ cause: String) -> Void
     var registerChanged: @Sendable () -> Void
     var time: @Sendable () -> ClusterTime
+    var clearOrders: @Sendable (NodeName) async -> Void
   }
   typealias Answer = @Sendable (Serial, ServerRequest, _ needsMajority: Bool) async -> CoreAnswer
 

@@ -53,6 +53,11 @@ extension ZoneLoop {
     guard !keeper.isCatchingUp.load(ordering: .relaxed) else { return close(line) }
     let serial = ZoneKeys.serial(of: join)
     let time: ClusterTime = keeper.ports.time()
+    // A new machine inherits the orders for a kept key only as its replacement.
+    let endsOrders: Bool = keeper.withDesk { desk in
+      desk.register[join.name] == nil
+        && desk.register.keptRecord(of: join.name).map { !invitation.replaces($0.serial) } == true
+    }
     let known = try keeper.withDesk {
       try $0.join(
         join.name, serial: serial, by: invitation, from: line.connection.address, join.facts,
@@ -62,6 +67,7 @@ extension ZoneLoop {
     guard let record = known else { throw Dismissal.unknown }
     line.isEnding = true
     Task { [keeper, plan, id = line.id] in
+      if endsOrders { await keeper.ports.clearOrders(record.name) }
       if let fault = await keeper.write() {
         return keeper.post(.send(id, .dismissed(words: "the join could not be recorded: \(fault)", isFinal: false)))
       }

@@ -28,10 +28,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
     guard (1_000...Self.longestInvitation.milliseconds).contains(valid) else {
       throw Refusal(.invalid, "an invitation must be valid for between 1 second and 1 year")
     }
-    let replaced = try request.replace.map { name in
-      try NodeName(name).flatMap { zone.register[$0] ?? zone.register.keptRecord(of: $0) }
-        ?? self.core.servers([name])[0]
-    }
+    let replaced: ServerRecord? = try request.replace.map { try self.core.servers([$0])[0] }
     let labels = try Self.checked(request.labels.isEmpty ? replaced?.labels.value ?? [] : request.labels)
     var part = RegisterPart()
     let time: ClusterTime = core.cluster.time
@@ -120,17 +117,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
     let kept = try await keepOutOfPools(names)
     let missing = await core.record(ends)()
     if let by = order.by { controls.record("zone_forgotten", subject: order.names.shortList, cause: "by \(by)") }
-    // A new machine of the same name must not inherit orders.
-    let pools = Set((plan.balancer?.pools ?? []).filter { $0.labelled != nil }.map(\.name))
-    let ordered = DrainOrders.serverOrders(intents).filter {
-      pools.contains($0.pool) && order.names.contains($0.server)
-    }
-    let keys = try ordered.flatMap {
-      [try IntentKey.server($0.server, of: $0.pool), try .weight(of: $0.server, of: $0.pool)]
-    }
-    try await cluster.overrides.update { [author = plan.node] intents in
-      for key in keys where intents.value(of: key) != nil { try intents.set(key, to: nil, author: author) }
-    }
+    try await core.endOrders(of: names)
     return APIZoneAnswer(
       names: names.map(\.text),
       warnings: forced + kept + emptiedPools(by: Set(records.flatMap(\.labels.value))) + Self.words(missing))

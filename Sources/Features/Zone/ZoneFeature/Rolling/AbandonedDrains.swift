@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Intents
 internal import Primitives
 internal import Synchronization
@@ -49,7 +50,7 @@ final class AbandonedDrains: AgentPart, ClusterReading {
       seen.run = run(of: member, on: node)
       return seen
     }
-    let blockers: [APIBlocker] = core.drainView.progress(of: node).blockers(of: node)
+    let blockers: [DrainBlocker] = core.drainView.progress(of: node).blockers
     (seen.isEmpty, seen.hasClients) = (blockers.isEmpty, blockers.contains { $0.connections > 0 })
     seen.isReachable =
       rolling.life(of: RollingTarget(name: node, serial: isServer ? core.zone.register[node]?.serial : nil)) != nil

@@ -1,8 +1,8 @@
-// Ends a `drain --until-healthy` once its node has restarted and is healthy, by the rules of a rolling run.
+// Ends a `drain --until-healthy` once its node has restarted, and `HealthWait` finds it healthy.
 
 internal import APIModel
 internal import AgentKit
-internal import Control
+internal import Drains
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -40,24 +40,27 @@ final class HealthyDrains: AgentPart, ClusterReading {
   }
 
   func run(_ agent: any RunningAgent) async {
-    var seen: [NodeName: (drain: DrainIntent, rebootedAt: Instant, healthyAt: Instant?)] = [:]
+    var seen: [NodeName: (drain: DrainIntent, wait: HealthWait)] = [:]
     for await _ in wakeUps.stream.cancelOnGracefulShutdown() {
       let (waiting, now) = (waiting, Clock.monotonic)
       seen = seen.filter { waiting[$0.key] == $0.value.drain }
       for (name, drain) in waiting {
-        var one = seen[name] ?? (drain, now, nil)
+        var wait: HealthWait = seen[name]?.wait ?? HealthWait(since: now)
         let target = RollingTarget(name: name, serial: core.isServer(name) ? core.zone.register[name]?.serial : nil)
-        let sight = RollingCluster(core: core).sight(of: target)
+        var health: DrainHealth = RollingCluster(core: core).sight(of: target).health
         // A member of a minority could end a newer drain that it has not heard of.
-        let lack = core.isolation ?? sight.lack(after: one.rebootedAt)
-        one.healthyAt = lack == nil ? one.healthyAt ?? now : nil
-        let reason = now - one.rebootedAt >= Self.warningTime ? lack : nil
-        reasons.withLock { $0[name] = reason }
-        seen[name] = one
-        let wait = sight.settling + Self.turn * Int64(freshReports.keys.count { $0 < plan.node })
-        guard let healthyAt = one.healthyAt, now >= healthyAt + wait else { continue }
-        _ = try? await agent.drains.undrain(
-          APIUndrainRequest(node: name.text, by: "drain --until-healthy"), from: plan.node)
+        health.ailment = core.isolation ?? health.ailment
+        let delay: TimeSpan = Self.turn * Int64(freshReports.keys.count { $0 < plan.node })
+        let state: HealthWait.State = wait.observe(health, delay: delay, now: now)
+        seen[name] = (drain, wait)
+        var reason: String?
+        switch state {
+        case .unhealthy(let cause), .settling(let cause?): if now - wait.since >= Self.warningTime { reason = cause }
+        case .settling(nil): break
+        case .healthy:
+          try? await agent.drains.end(drain, of: name, cause: "it has rebooted, and is healthy (drain --until-healthy)")
+        }
+        reasons.withLock { [reason] in $0[name] = reason }
       }
     }
   }

@@ -36,13 +36,19 @@ extension RollingCluster {
     }
     if let obstacle = command?.obstacle { throw Refusal(.invalid, obstacle) }
     let deadline: TimeSpan? = try deadline(of: request)
+    let selected: [RollingTarget] = try targets(of: request)
+    let absent: [RollingTarget] = selected.filter { $0.serial.flatMap { zone.register.kept[$0] } != nil }
+    guard absent.count < selected.count else {
+      throw Refusal(.conflict, "no selected server can take its turn; cut off: \(absent.map(\.name.text).shortList)")
+    }
     var record: RollingRecord = RollingRecord(
-      node: plan.node, targets: try targets(of: request), reboots: reboots, parallel: parallel,
+      node: plan.node, targets: selected.filter { !absent.contains($0) }, reboots: reboots, parallel: parallel,
       timeout: .milliseconds(timeout))
     (record.deadline, record.forces) = (deadline, request.onDeadline == .force ? true : nil)
     let stored = StoredRolling(
       id: Hexadecimal.text(SecureRandom.bytes(4)), action: command?.words.first ?? "reboot", by: request.by ?? "root",
-      startedUnixNanoseconds: Clock.unixNanoseconds, command: command, record: record)
+      startedUnixNanoseconds: Clock.unixNanoseconds, command: command, absent: absent.isEmpty ? nil : absent,
+      record: record)
     return (stored, try await preflight(stored.record, control))
   }
 
@@ -67,7 +73,11 @@ extension RollingCluster {
     let members = plan.cluster.members.map { RollingTarget(name: $0.name, serial: nil) }
     if request.label == ZoneTerms.coreLabel { return members }
     if let label = request.label {
-      let found = zone.register.servers.filter { $0.labels.value.contains(label) && core.isServer($0.name) }
+      let register: ZoneRegister = zone.register
+      let known: [ServerRecord] =
+        register.servers.filter { core.isServer($0.name) }
+        + register.kept.values.filter { core.keptServer($0.name) != nil }
+      let found = known.filter { $0.labels.value.contains(label) }
       guard !found.isEmpty else {
         throw Refusal(.notFound, "no server has the label \(label) (run `afloat members --all` to see the labels)")
       }

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Fitness
 internal import Intents
 internal import Kernel
@@ -17,7 +18,7 @@ extension RollingCluster {
       var sight = sight(of: target)
       if let drain = drains[target.name] {
         let other = drain.reason.isEmpty ? drain.by : "somebody else (\(drain.reason))"
-        sight.drain = isDrain(drain, by: author) ? .ours : .foreign(by: other)
+        sight.drain = drain.belongs(toRun: author, of: plan.node) ? .ours : .foreign(by: other)
         sight.isPastDeadline = cluster.drainClock.isOver(target.name, drain, now: Clock.monotonic)
         sight.movedFlows = freshReports.values.reduce(0) { $0 &+ ($1.movedFlows?[target.name.text] ?? 0) }
       }
@@ -29,7 +30,7 @@ extension RollingCluster {
   /// Nil while its agent is silent.
   func life(of target: RollingTarget) -> (heardAt: Instant, boot: String?)? {
     guard let serial = target.serial else {
-      guard let received = reports[target.name], Clock.monotonic - received.at <= DrainProgress.freshFor else {
+      guard let received = reports[target.name], Clock.monotonic - received.at <= NodeReport.freshFor else {
         return nil
       }
       return (received.at, received.report.boot == "" ? nil : received.report.boot)
@@ -50,14 +51,12 @@ extension RollingCluster {
     let roster: Roster = zone.desk.roster
     (sight.life, sight.isInDoubt) = (target.serial.flatMap { roster[$0] }, roster.isInDoubt(now: Clock.monotonic))
     let life = life(of: target)
-    (sight.heardAt, sight.boot) = (life?.heardAt, life?.boot)
+    (sight.health.heardAt, sight.boot) = (life?.heardAt, life?.boot)
     let progress = core.drainView.progress(of: name)
-    let blockers: [APIBlocker] = progress.blockers(of: name)
-    sight.drainError = progress.error(of: name)
+    let blockers: [DrainBlocker] = progress.blockers
+    sight.drainError = core.drainView.error(of: name)
     sight.hasClients = blockers.contains { $0.connections > 0 }
-    sight.blocker = blockers.first.map {
-      "\($0.name)\($0.kind == .node ? "" : " on \($0.node)"): \($0.detail)"
-    }
+    sight.blocker = blockers.first?.text
     if !isCore, let isolation = core.isolation { sight.blocker = isolation }
     // The other servers of a pool may have failed since the drain was admitted.
     if target.phase == .draining, sight.blocker == nil, let balancer = plan.balancer,
@@ -67,13 +66,13 @@ extension RollingCluster {
         of: name, balancer, status, intents: intents, drains: allDrains, isDrained: true)
       sight.isNeeded = losses.contains { $0.isOutage && !$0.missing.isEmpty }
     }
-    addChecks(of: name, progress, to: &sight)
+    sight.health.demandChecks(by: progress, excused: excusedServers(of: name))
     if target.phase == .undraining { sight.idleCause = idleCause(of: name) }
     guard isCore else { return sight }
-    sight.ailment = ailment(ofMember: name) ?? sight.ailment
-    sight.settling = (plan.cluster.longestLease ?? .zero) * 2
+    sight.health.ailment = ailment(ofMember: name) ?? sight.health.ailment
+    sight.health.settling = (plan.cluster.longestLease ?? .zero) * 2
     if bindsOfVIPs?.isEmpty == false, plan.cluster.members.count > 1 {
-      sight.settling = max(sight.settling, ListenerProbe.firstVerdict)
+      sight.health.settling = max(sight.health.settling, ListenerProbe.firstVerdict)
     }
     addVIPs(of: target, to: &sight)
     // Another voter may have failed since the drain was admitted.
@@ -81,44 +80,46 @@ extension RollingCluster {
     return sight
   }
 
-  /// Requirements on Afloat's own processes and pools count only after the drain, which may fail them itself.
   private func addVIPs(of target: RollingTarget, to sight: inout RollingSight) {
+    let drain: DrainIntent? = allDrains[target.name]
     for vip in electedVIPs {
       let placement: Placement = placement(of: vip)
       guard let own: Contender = placement[target.name] else { continue }
       if own.isEligible { sight.vips.append(vip.name) }
       sight.pathFaults.formUnion(own.grades.bad.intersection(.paths))
+      let wasEligible: Bool = target.vips?.contains(vip.name) == true
+      for (index, requirement) in vip.requires.enumerated() where wasEligible || drain?.demands(requirement) == true {
+        let isFailing: Bool = own.isGraded && own.grades.bad.contains(.requirement(index))
+        sight.health.demand(requirement, of: vip.name, isFailing: isFailing)
+      }
       // The run may have removed the VIP from that node's file.
-      guard target.vips?.contains(vip.name) == true, own.isGraded else { continue }
-      let cause: String = "for VIP \(vip.name), it \(own.predicate(.requirements, requires: vip.requires))"
-      if !own.grades.bad.isDisjoint(with: vip.outsideChecks) { sight.ailment = sight.ailment ?? cause }
-      if target.phase == .undraining, !own.isEligible { sight.idleCause = sight.idleCause ?? cause }
+      guard wasEligible, own.isGraded else { continue }
+      if target.phase == .undraining, !own.isEligible, sight.idleCause == nil {
+        sight.idleCause = "for VIP \(vip.name), it \(own.predicate(.requirements, requires: vip.requires))"
+      }
       let passedElsewhere: Checks = Checks(placement.contenders.map(\.grades.good)).intersection(.paths)
       if let fault = own.grades.bad.intersection(passedElsewhere).subtracting(target.pathFaults ?? []).pathFault {
-        sight.ailment = sight.ailment ?? "for VIP \(vip.name), it \(fault.predicate)"
+        sight.health.ailment = sight.health.ailment ?? "for VIP \(vip.name), it \(fault.predicate)"
       }
-      if !passedElsewhere.isSubset(of: .link) { sight.settling = max(sight.settling, Self.pathDetectionTime) }
-      sight.detectionTime = max(sight.detectionTime, vip.requires.map(\.kind.detectionTime).max() ?? .zero)
+      if !passedElsewhere.isSubset(of: .link) {
+        sight.health.settling = max(sight.health.settling, Self.pathDetectionTime)
+      }
     }
   }
 
   private static let pathDetectionTime: TimeSpan = .seconds(7)
 
-  private func addChecks(of node: NodeName, _ progress: DrainProgress, to sight: inout RollingSight) {
-    let ordered = intents.servers(in: plan.balancer?.pools ?? [])
-    for member in progress.members where member.alive {
-      guard let received = progress.reports[member.name], progress.now - received.at <= DrainProgress.freshFor,
-        received.report.draining.contains(node), let servers = received.report.servers
-      else {
-        sight.ailment = "the balancer of \(member.name) does not report the health of the servers on \(node)"
-        continue
-      }
-      for server in servers
-      where server.member == node && ordered[ServerName(pool: server.pool, server: server.server)] != .maint {
-        sight.checks.append(
-          ("\(server.pool)/\(server.server) on \(member.name)", server.passedAgo.map { received.at - $0 }))
+  /// Those in maintenance, and those that lack the role which their pool's check selects.
+  private func excusedServers(of node: NodeName) -> Set<ServerName> {
+    let pools: [PoolConfiguration] = plan.balancer?.pools ?? []
+    var excused: Set<ServerName> = Set(intents.servers(in: pools).filter { $0.value == .maint }.keys)
+    for status in controls.view.balancer?.pools ?? [] {
+      guard let pool: PoolConfiguration = pools.first(where: { $0.name == status.name }) else { continue }
+      for server in pool.servers where server.member == node && pool.excuses(server.name, in: status) {
+        excused.insert(ServerName(pool: pool.name, server: server.name))
       }
     }
+    return excused
   }
 
   private func ailment(ofMember node: NodeName) -> String? {

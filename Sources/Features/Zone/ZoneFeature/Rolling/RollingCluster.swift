@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -21,12 +22,9 @@ struct RollingCluster: ClusterReading, Sendable {
   var zone: ZoneKeeper { core.zone }
   var allDrains: [NodeName: DrainIntent] { core.drainView.all }
 
-  /// The run gives no reason. An operator takes a drain over by giving one, or by becoming its author.
-  func isDrain(_ drain: DrainIntent, by author: String) -> Bool {
-    drain.by == "\(author)@\(plan.node)" && drain.reason.isEmpty
+  func drained(by author: String) -> Set<NodeName> {
+    Set(allDrains.filter { $0.value.belongs(toRun: author, of: plan.node) }.keys)
   }
-
-  func drained(by author: String) -> Set<NodeName> { Set(allDrains.filter { isDrain($0.value, by: author) }.keys) }
 
   /// A run's request changes nothing in a drain that somebody else has just recorded.
   func drain(_ target: RollingTarget, for run: StoredRolling, _ drains: any DrainControl) async throws {
@@ -40,7 +38,7 @@ struct RollingCluster: ClusterReading, Sendable {
     let request: APIDrainRequest = APIDrainRequest(
       node: target.name.text, deadlineMilliseconds: run.record.deadline?.milliseconds,
       onDeadline: run.record.forces == true ? .force : nil, by: run.author)
-    do { _ = try await drains.drain(request, from: plan.node) } catch {
+    do { try await drains.drain(forRun: request) } catch {
       throw Refusal(.conflict, Self.withoutOverride(error))
     }
   }
@@ -56,8 +54,8 @@ struct RollingCluster: ClusterReading, Sendable {
   }
 
   func undrain(_ target: RollingTarget, author: String, _ drains: any DrainControl) async throws {
-    guard drained(by: author).contains(target.name) else { return }
-    _ = try await drains.undrain(APIUndrainRequest(node: target.name.text, by: author), from: plan.node)
+    guard let drain: DrainIntent = allDrains[target.name], drain.belongs(toRun: author, of: plan.node) else { return }
+    try await drains.end(drain, of: target.name, cause: "asked by \(drain.by)")
   }
 
   /// The advice of a drain's refusal names an option that a run does not have.
@@ -66,15 +64,8 @@ struct RollingCluster: ClusterReading, Sendable {
   /// Nil while nothing needs a lease. Such a cluster has a voters' document too once it has been recovered.
   var leaseVoters: VotersStatus? { plan.cluster.longestLease == nil ? nil : controls.view.elector?.voters }
 
-  /// A drained member still votes, but a run takes it away. So drained members count as absent here.
   func keepMajority(without node: NodeName) throws {
-    guard let status = leaseVoters, status.voters.contains(node) else { return }
-    let left = Set(status.voters).subtracting(status.silent + status.uncounted + [node]).subtracting(allDrains.keys)
-    guard 2 * left.count <= status.voters.count else { return }
-    throw Refusal(
-      .conflict,
-      "without \(node), \(left.count) of \(status.voters.count) voters are available, which is not a majority (see afloat status)"
-    )
+    if let cause = leaseVoters?.obstacle(toRestartOf: node, drained: allDrains.keys) { throw Refusal(.conflict, cause) }
   }
 
   func address(of target: RollingTarget) -> IPAddress? {

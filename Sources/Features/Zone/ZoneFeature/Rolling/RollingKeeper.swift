@@ -4,6 +4,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Drains
 internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
@@ -110,7 +111,7 @@ actor RollingKeeper: AgentPart {
     }
     let next = Current(stored)
     var answer = APIRolling(stored, next.run, drained: [], isBrief: false)
-    answer.warnings = warnings
+    answer.warnings = stored.warnings + warnings
     if request.check == true {
       answer.state = .planned
       return answer
@@ -119,6 +120,7 @@ actor RollingKeeper: AgentPart {
     defer { isStarting = false }
     if let fault = await write(stored) { throw Refusal(.unavailable, fault) }
     current = next
+    core.core.setMissedRun(stored.title, of: (stored.absent ?? []).compactMap(\.serial))
     journal.clear()
     note("started", "\(DrainProgress.count(answer.total, "node")), by \(stored.by)")
     wakes.continuation.yield()
@@ -154,7 +156,7 @@ actor RollingKeeper: AgentPart {
     var shown = APIRolling(
       current.head, current.run, drained: core.drained(by: current.head.author), isBrief: cursor != nil)
     (shown.lines, shown.cursor) = news
-    shown.warnings = warning.map { [$0] } ?? []
+    shown.warnings = current.head.warnings + (warning.map { [$0] } ?? [])
     return shown
   }
 
@@ -240,6 +242,7 @@ actor RollingKeeper: AgentPart {
         journal.add(message, of: target.name)
         core.controls.record("rolling_flows_moved", subject: target.name.text, cause: message)
       case .tell(let target):
+        noteOutcome(of: target, in: next.head)
         if let words = target.news(reboots: next.run.record.reboots) { journal.add(words, of: target.name) }
         if let cause = target.cause {
           core.controls.record("rolling_\(target.phase)", subject: target.name.text, cause: cause)
@@ -255,6 +258,14 @@ actor RollingKeeper: AgentPart {
       note(state.rawValue, APIRolling(next.head, next.run, drained: [], isBrief: true).summary)
     }
     return wanted
+  }
+
+  private func noteOutcome(of target: RollingTarget, in run: StoredRolling) {
+    guard let serial: Serial = target.serial else { return }
+    if target.phase == .done { core.core.setMissedRun(nil, of: [serial]) }
+    if target.phase == .skipped, core.zone.register.kept[serial] != nil {
+      core.core.setMissedRun(run.title, of: [serial])
+    }
   }
 
   /// Returns the cause of a failure.

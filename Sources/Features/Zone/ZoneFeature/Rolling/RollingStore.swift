@@ -1,11 +1,13 @@
 // The last rolling run in the state folder. The caller's environment may hold secrets, so most of it stays in the run directory,
 // which is in memory and in no backup.
 
+internal import APIModel
 internal import AgentKit
 internal import Dispatch
 internal import FoundationEssentials
 internal import Intents
 internal import Kernel
+internal import Primitives
 internal import Zone
 
 struct StoredRolling: Codable, Equatable, Sendable {
@@ -20,10 +22,25 @@ struct StoredRolling: Codable, Equatable, Sendable {
   var command: RollingProgram?
   /// The names of the command's variables that are missing from `command`. In memory, only a reboot leaves any.
   var absentVariables: [String]?
+  /// The selected servers that had only a kept key. They may have been terminated, so the run only names them.
+  var absent: [RollingTarget]?
   var record: RollingRecord
 
   /// The run knows its own drains by this author.
   var author: String { DrainOwner.author(ofRun: id) }
+
+  /// For the record of a server that misses the run.
+  var title: String {
+    let program: Substring = action.split(separator: "/").last ?? ""
+    let time: APITime = APITime(unixNanoseconds: startedUnixNanoseconds)
+    return "the rolling run of \(time) (\(String(decoding: program.utf8.prefix(40), as: UTF8.self)))"
+  }
+
+  var warnings: [String] {
+    (absent.map { [$0.map(\.name.text).shortList] } ?? []).map {
+      "these servers are cut off or terminated, and miss this run: \($0) (the status names any that return)"
+    }
+  }
 }
 
 struct RollingStore: Sendable {

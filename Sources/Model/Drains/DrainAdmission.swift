@@ -1,14 +1,37 @@
-// The risks of a member's drain that follow from the numbers of members, voters and servers.
+// The objections to a member's drain that follow from the numbers of members, voters and servers. A member decides by its own
+// knowledge, so it holds the `DrainTurn` meanwhile.
 
-internal import APIModel
-package import AgentKit
+package import Control
 package import Intents
 package import Primitives
 
-/// Conditions that an operator's drain has to meet before it is recorded. Best effort: each node judges by its own present
-/// knowledge, so two nodes that are asked at the same moment may both say yes.
+/// A reason to refuse a drain, unless it is forced.
+package struct DrainObjection: Equatable, Sendable {
+  package enum Kind: Sendable { case limit, noSuccessor, noMajority, lastServer, memberUnaware }
+
+  package var kind: Kind
+  package var cause: String
+  package var remedy: String
+  /// The effect of an override, if the cause does not name it.
+  package var price: String?
+
+  init(_ kind: Kind, _ cause: String, remedy: String, price: String? = nil) {
+    (self.kind, self.cause, self.remedy, self.price) = (kind, cause, remedy, price)
+  }
+}
+
 package struct DrainAdmission: Sendable {
-  package var members: [DrainProgress.Member]
+  package struct Member: Sendable {
+    package var name: NodeName
+    package var alive: Bool
+    package var mayHold: Bool
+
+    package init(name: NodeName, alive: Bool, mayHold: Bool) {
+      (self.name, self.alive, self.mayHold) = (name, alive, mayHold)
+    }
+  }
+
+  package var members: [Member]
   package var drains: [NodeName: DrainIntent]
   package var maximumDraining: Int
   /// Of the node that is to be drained.
@@ -18,7 +41,7 @@ package struct DrainAdmission: Sendable {
   package var brokenLinks: Set<Set<NodeName>> = []
 
   package init(
-    members: [DrainProgress.Member], drains: [NodeName: DrainIntent], maximumDraining: Int, losses: [PoolLoss] = []
+    members: [Member], drains: [NodeName: DrainIntent], maximumDraining: Int, losses: [PoolLoss] = []
   ) {
     self.members = members
     self.drains = drains
@@ -26,21 +49,21 @@ package struct DrainAdmission: Sendable {
     self.losses = losses
   }
 
-  package func risks(of node: NodeName) -> [Risk] {
-    var risks: [Risk] = []
+  package func objections(to node: NodeName) -> [DrainObjection] {
+    var objections: [DrainObjection] = []
     let others = drains.keys.filter { $0 != node && members.map(\.name).contains($0) }.sorted()
     let left = members.filter { $0.name != node && $0.alive && $0.mayHold && drains[$0.name] == nil }.map(\.name.text)
     if others.count >= maximumDraining {
       let list = others.map(\.text).joined(separator: ", ")
-      risks.append(
-        Risk(
-          .drainLimit,
+      objections.append(
+        DrainObjection(
+          .limit,
           "\(list) \(others.count == 1 ? "is" : "are") draining or drained already, and cluster.max_draining is \(maximumDraining)",
           remedy: "undrain \(others[0]) first", price: price(left)))
     }
     if left.isEmpty {
-      risks.append(
-        Risk(
+      objections.append(
+        DrainObjection(
           .noSuccessor, "no other node is alive and eligible for its VIPs", remedy: "bring another member back first",
           price: "clients will not be served"))
     }
@@ -53,12 +76,12 @@ package struct DrainAdmission: Sendable {
       let remedy: String =
         2 * (present.count - 1) > voters.count
         ? "repair the links between them" : missing.isEmpty ? "add voters" : "bring \(missing) back"
-      risks.append(
-        Risk(
+      objections.append(
+        DrainObjection(
           .noMajority, "the remaining voters would not form a majority", remedy: "\(remedy) first",
           price: "services and VIPs that need quorum will stop while \(node) is off"))
     }
-    return risks + losses.compactMap(\.risk)
+    return objections + losses.compactMap(\.objection)
   }
 
   private func price(_ left: [String]) -> String {
@@ -69,5 +92,15 @@ package struct DrainAdmission: Sendable {
       default: "\(left.count) nodes would be left to hold the VIPs"
       }
     return ([holders] + losses.map(\.price)).shortList
+  }
+}
+
+extension VotersStatus {
+  /// A drained member still votes, but a rolling run takes it away. So drained members count as absent here.
+  package func obstacle(toRestartOf node: NodeName, drained: some Sequence<NodeName>) -> String? {
+    let left: Int = Set(voters).subtracting(silent + uncounted + [node]).subtracting(drained).count
+    guard voters.contains(node), 2 * left <= voters.count else { return nil }
+    return
+      "without \(node), \(left) of \(voters.count) voters are available, which is not a majority (see afloat status)"
   }
 }

@@ -1,8 +1,6 @@
 // How long a drain has lasted, on nodes whose clocks differ.
 
-import APIModel
-import Agent
-import AgentKit
+import Drains
 import Intents
 import Primitives
 import Testing

@@ -1,5 +1,7 @@
-// The owners of drains: stored drains of earlier releases, requests for a node that has a drain, and abandoned drains.
+// The owners of drains: requests for a node that has a drain, and abandoned drains.
 
+import Drains
+import Foundation
 import Intents
 import Primitives
 import Testing
@@ -9,7 +11,8 @@ private let (n1, s1): (NodeName, NodeName) = (NodeName("n1")!, NodeName("s1")!)
 private func change(by user: String = "root", onServer: Bool = false, _ edit: (inout DrainChange) -> Void = { _ in })
   -> DrainChange
 {
-  var change: DrainChange = DrainChange(by: user, at: onServer ? s1 : n1, isFromServer: onServer)
+  var change: DrainChange = DrainChange(
+    by: user, at: onServer ? s1 : n1, isFromServer: onServer, usualDeadline: .seconds(60))
   edit(&change)
   return change
 }
@@ -21,10 +24,10 @@ private let leave: DrainChange = change(onServer: true) { ($0.reason, $0.isLeavi
 private let forcedLeave: DrainChange = change(onServer: true) {
   ($0.reason, $0.isLeaving, $0.untilHealthy, $0.onDeadline) = ("it leaves", true, true, .force)
 }
-private let run: DrainChange = change(by: "rolling-ceb49634") { $0.onDeadline = .force }
+private let run: DrainChange = change(by: "rolling-ceb49634") { ($0.onDeadline, $0.isFromRun) = (.force, true) }
 
 extension DrainChange {
-  fileprivate var first: DrainIntent { newDrain(on: n1, usualDeadline: .seconds(60), unixNow: 0) }
+  fileprivate var first: DrainIntent { newDrain(unixNow: 0) }
 
   fileprivate func after(_ other: DrainChange, seconds: Int64 = 1) -> DrainIntent {
     applied(to: other.first, elapsed: .seconds(seconds))
@@ -61,17 +64,57 @@ extension DrainChange {
 
   @Test func `the force of a run ends with its ownership`() {
     #expect(plain.after(run).onDeadline == .fail && leave.after(run).onDeadline == .fail)
-    #expect(forcedLeave.after(run).owner == .leave && reboot.after(run).owner == .reboot)
+  }
+
+  @Test(arguments: [leave, forcedLeave, run]) func `a reboot waits for another owner's work, unless it is forced`(
+    first: DrainChange
+  ) {
+    #expect(reboot.mustWait(for: first.first) && reboot.after(first) == first.first)
+    var forced: DrainChange = reboot
+    forced.isForced = true
+    #expect(!forced.mustWait(for: first.first) && forced.after(first).owner == .reboot)
+    #expect(!reboot.mustWait(for: repair.first) && !reboot.mustWait(for: reboot.first))
+  }
+
+  @Test func `a leave never returns the node of a run to service`() {
+    let drain: DrainIntent = forcedLeave.applied(to: forcedLeave.after(run), elapsed: .seconds(2))
+    #expect(drain.owner == .leave && drain.afterReboot == drain)
+  }
+
+  @Test func `a repeated drain inherits only a deadline that lies ahead`() {
+    #expect(plain.after(plain, seconds: 59).span == .seconds(60))
+    #expect(plain.after(plain, seconds: 500).span == .seconds(560))
+    #expect(reboot.after(reboot, seconds: 500).span == .seconds(560))
   }
 
   @Test func `force after a missed deadline gets its grace period`() {
     #expect(forcedLeave.after(leave, seconds: 59).span == .seconds(60))
     #expect(forcedLeave.after(leave, seconds: 500).span == .seconds(500))
-    #expect(forcedLeave.after(forcedLeave, seconds: 500).span == .seconds(60))
+    #expect(forcedLeave.after(forcedLeave, seconds: 500).span == .seconds(500))
   }
 
   @Test func `a user's name does not make a run`() {
-    #expect(change(by: "rolling-admin").first.owner == .operator)
+    let drain: DrainIntent = change(by: "rolling-0123abcd").first
+    #expect(drain.owner == .operator && !drain.belongs(toRun: "rolling-0123abcd", of: n1))
+    #expect(change(by: "rolling-0123abcd").after(run).owner == .operator)
+  }
+
+  @Test(arguments: [plain, reboot, leave, forcedLeave, run, change(by: "rolling-0123abcd")])
+  func `a drain keeps its owner when an older member drops that field`(change: DrainChange) throws {
+    let drain: DrainIntent = change.newDrain(unmet: ["process cron"], unixNow: 0)
+    var intents: Intents = Intents()
+    try intents.setDrain(drain, of: s1, author: n1)
+    #expect(try Intents(text: intents.text).drain(of: s1) == drain)
+    let json: Data = try JSONEncoder().encode(drain)
+    #expect(try JSONDecoder().decode(DrainIntent.self, from: json) == drain)
+    var fields: [String: Any] = try #require(try JSONSerialization.jsonObject(with: json) as? [String: Any])
+    #expect(fields.removeValue(forKey: "owner") != nil)
+    #expect(try JSONDecoder().decode(DrainIntent.self, from: JSONSerialization.data(withJSONObject: fields)) == drain)
+  }
+
+  @Test func `the events name the purpose of a drain`() {
+    #expect(reboot.first.causeOfStart == "asked by root@s1, until it is healthy after a reboot: updates")
+    #expect(reboot.first.afterReboot?.causeOfEnd == "its drain --until-healthy has ended")
   }
 }
 

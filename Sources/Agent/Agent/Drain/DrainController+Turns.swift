@@ -1,33 +1,13 @@
-// Two drains that are typed at the same moment on two nodes must not both be admitted by `max_draining`. So a node decides about a
-// drain only while a majority of the voters leaves the decision to it; each of them tells the drains that it knows of. Two
-// majorities share a voter, which knows the first drain when the second is decided.
+// Collects the voters' grants of the `DrainTurn` over the channel, and grants this member's.
 
 package import APIModel
 package import AgentKit
 internal import Control
+internal import Drains
 internal import Fitness
 internal import Intents
 internal import Kernel
 package import Primitives
-
-/// The promises of one voter about drains.
-struct DrainTurn: Sendable {
-  /// Longer than a decision takes: the others have five seconds to record it.
-  static let length = TimeSpan.seconds(12)
-
-  private var id: UInt64 = 0
-  private var until = Instant(nanoseconds: 0)
-
-  /// False while another decision is under way.
-  mutating func begin(_ id: UInt64, now: Instant) -> Bool {
-    guard self.id == id || now >= until else { return false }
-    self.id = id
-    until = now + Self.length
-    return true
-  }
-
-  mutating func end(_ id: UInt64) { if self.id == id { until = Instant(nanoseconds: 0) } }
-}
 
 extension DrainController {
   package enum Command: Codable, Sendable {
@@ -48,6 +28,17 @@ extension DrainController {
   private static let answerTime = Duration.seconds(1)
 
   package func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
+    try await drain(request, try change(for: request, from: origin))
+  }
+
+  package func drain(forRun request: APIDrainRequest) async throws {
+    var change: DrainChange = try change(for: request, from: plan.node)
+    change.isFromRun = true
+    _ = try await drain(request, change)
+  }
+
+  private func drain(_ request: APIDrainRequest, _ change: DrainChange) async throws -> APIDrainAnswer {
+    let origin: NodeName = change.origin
     // A cloud may take longer to respond than a turn lasts.
     if request.force != true, let node = NodeName(request.node ?? origin.text) {
       let held = (controls.view.elector?.vips ?? []).filter { $0.holder == node }.map(\.name)
@@ -61,14 +52,14 @@ extension DrainController {
           await parts.risks(of: .rerouting(held, to: nil)))
       }
     }
-    // A drain that is only checked, or forced, or recorded already, needs no turn.
+    // A drain that is only checked, or forced, or recorded already, or of an absent server, needs no turn.
     let node = request.node.flatMap { NodeName($0) }
-    let isThere = node.map { view.all[$0] != nil } ?? false
+    let isThere = node.map { view.all[$0] != nil || view.registry?.keptServer($0) != nil } ?? false
     guard request.check != true, request.force != true, !isThere else {
-      return try await decideDrain(request, from: origin)
+      return try await decideDrain(request, change)
     }
     let voters: [NodeName] = voterSet.names
-    guard voters.count >= 3 else { return try await decideDrain(request, from: origin) }
+    guard DrainTurn.isNeeded(voterCount: voters.count) else { return try await decideDrain(request, change) }
     let deadline = Clock.monotonic + Self.patience
     await enterDrainQueue()
     defer { leaveDrainQueue() }
@@ -82,12 +73,11 @@ extension DrainController {
       let votes = await beginTurn(id, voters)
       defer { endTurn(id, voters) }
       let known = votes.compactMap { if case .granted(let intents) = $0 { intents } else { nil } }
-      // Where no majority answers, each side decides for itself.
-      if 2 * known.count > voters.count || 2 * votes.count <= voters.count {
+      if DrainTurn.mayDecide(granted: known.count, responded: votes.count, voterCount: voters.count) {
         for part in known where !part.registers.isEmpty {
           try await cluster.overrides.update { _ = try $0.admit(part) }
         }
-        return try await decideDrain(request, from: origin)
+        return try await decideDrain(request, change)
       }
       // The other one goes on meanwhile.
       endTurn(id, voters)
@@ -105,7 +95,7 @@ extension DrainController {
   }
 
   private func isReporting(_ voter: NodeName) -> Bool {
-    reports[voter].map { Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
+    reports[voter].map { Clock.monotonic - $0.at <= NodeReport.freshFor } ?? false
   }
 
   private func beginTurn(_ id: UInt64, _ voters: [NodeName]) async -> [Vote] {

@@ -1,5 +1,6 @@
 // Drains as the code of commit 073402de has stored them: those of members in `intents`, and those of servers in `zone.json`.
 
+import Drains
 import Foundation
 import Intents
 import Primitives
@@ -8,7 +9,7 @@ import Testing
 @Suite struct StoredDrainsTests {
   private let n1: NodeName = NodeName("n1")!
 
-  @Test func `the drains of members keep their meaning and their text`() throws {
+  @Test func `the drains of members keep their meaning, and only gain the owner`() throws {
     let text: String = """
       afloat-intents 1
       drain/n2 1 n1 by=rolling-d7043291@n1 deadline=1799120912028207941 on-deadline=fail reason= since=1799120312028207941
@@ -22,7 +23,8 @@ import Testing
     #expect(drains.map(\.value.owner) == [.rolling(member: n1), .reboot])
     var again: Intents = Intents()
     for (node, drain) in drains { try again.setDrain(drain, of: node, author: n1) }
-    #expect(again.text == text)
+    let lines: [Substring] = again.text.replacing(#/ owner=\S+/#, with: "").split(separator: "\n")
+    #expect(again.drains == stored.drains && lines.dropLast() == text.split(separator: "\n").dropLast())
   }
 
   @Test func `the drains of servers keep their meaning`() throws {

@@ -1,21 +1,15 @@
-// The owner of a drain, and the rules for its end. A drain ends by itself only if its work has succeeded or never began.
-// The owner follows from the stored fields alone, so all members read a drain alike.
+// The rules for the end of a drain. A drain ends by itself only if its owner's work has succeeded or never began.
 //
 //   owner      ends                                        at a new installation
 //   operator   by `undrain`                                stays
-//   reboot     after the reboot, or once healthy again     counts as the reboot
+//   reboot     after the reboot, or by `HealthWait`        counts as the reboot
 //   leave      with the membership; if forced, as reboot   ends
 //   rolling    by its run, see `RollingRun`                ends
 
+package import Intents
 package import Primitives
 
-package enum DrainOwner: Equatable, Sendable {
-  case `operator`
-  case reboot
-  /// `afloat leave`, or `afloat members remove`.
-  case leave
-  case rolling(member: NodeName)
-
+extension DrainOwner {
   /// The evidence that nothing works on a drained node any more.
   package enum Neglect: Equatable, Sendable {
     case missedDeadline, overdue, notLeft, runEnded, runUnreachable, runRemoved
@@ -51,30 +45,6 @@ package enum DrainOwner: Equatable, Sendable {
   private static let timeToReport: TimeSpan = .seconds(3)
   /// A run continues after a restart of its agent.
   private static let timeToRestart: TimeSpan = .seconds(60)
-  private static let runPrefix: String = "rolling-"
-
-  package init(_ drain: DrainIntent) {
-    let author: [Substring] = drain.by.split(separator: "@")
-    if drain.isLeaving == true, !drain.awaitsHealth {
-      self = .leave
-    } else if drain.endsByItself {
-      self = .reboot
-    } else if drain.reason.isEmpty, author.count == 2, Self.isRun(author[0]), let member = NodeName(String(author[1])) {
-      // A run gives no reason, so an operator takes its drain over by giving one.
-      self = .rolling(member: member)
-    } else {
-      self = .operator
-    }
-  }
-
-  /// `id` has eight hexadecimal digits.
-  package static func author(ofRun id: String) -> String { runPrefix + id }
-
-  static func isRun(_ author: some StringProtocol) -> Bool {
-    author.hasPrefix(runPrefix) && Hexadecimal.bytes(author.dropFirst(runPrefix.count))?.count == 4
-  }
-
-  package var runMember: NodeName? { if case .rolling(let member) = self { member } else { nil } }
 
   /// Nil while the owner may still be at work. The node stays drained either way, because the work may have broken it.
   func neglect(_ seen: Evidence) -> Neglect? {
@@ -98,19 +68,17 @@ package enum DrainOwner: Equatable, Sendable {
 }
 
 extension DrainIntent {
-  package var owner: DrainOwner { DrainOwner(self) }
+  package var endsByItself: Bool { untilReboot || untilHealthy }
 
-  package var endsByItself: Bool { untilReboot || untilHealthy == true }
-
-  /// The node has restarted, and a member ends the drain once the node's checks pass.
-  package var awaitsHealth: Bool { untilHealthy == true && !untilReboot }
+  /// The node has restarted, and a member ends the drain once the node is healthy.
+  package var awaitsHealth: Bool { untilHealthy && !untilReboot }
 
   /// The drain after the node's restart; nil if that ends it.
   package var afterReboot: Self? {
     guard untilReboot else { return self }
     var next: Self = self
-    (next.untilReboot, next.isLeaving) = (false, nil)
-    return untilHealthy == true ? next : nil
+    (next.untilReboot, next.owner) = (false, .reboot)
+    return untilHealthy ? next : nil
   }
 
   /// The drain of a new installation that replaces the node. No `leave` and no run has begun on that machine.
@@ -118,6 +86,27 @@ extension DrainIntent {
     switch owner {
     case .operator, .reboot: afterReboot
     case .leave, .rolling: nil
+    }
+  }
+
+  /// Several runs of one member can leave drains behind, so the author tells them apart.
+  package func belongs(toRun author: String, of member: NodeName) -> Bool {
+    owner == .rolling(member: member) && by == "\(author)@\(member)"
+  }
+
+  /// The cause in the event `draining`.
+  package var causeOfStart: String {
+    let end: String = !endsByItself ? "" : untilHealthy ? ", until it is healthy after a reboot" : ", until it reboots"
+    return "asked by \(by.isEmpty ? "an operator" : by)\(end)\(reason.isEmpty ? "" : ": \(reason)")"
+  }
+
+  /// The cause in the event `undrained`, on a member that has not ended the drain itself.
+  package var causeOfEnd: String {
+    switch owner {
+    case .operator: "asked by an operator"
+    case .reboot: "its drain \(untilHealthy ? "--until-healthy" : "--until-reboot") has ended"
+    case .leave: "its drain for leaving the cluster has ended"
+    case .rolling(let member): "its drain by a rolling run of \(member) has ended"
     }
   }
 

@@ -1,6 +1,7 @@
 // Finds the drains on which nothing works any more. A drain hides its node's absence and fills `max_draining`, so the status names
 // these. Every member watches by itself, and stores nothing: after a restart the times begin anew.
 
+package import Intents
 package import Primitives
 
 package struct DrainWatch: Sendable {
