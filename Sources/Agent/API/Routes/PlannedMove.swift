@@ -48,7 +48,7 @@ struct PlannedMove {
       mover = .service(service, services)
     } else {
       let (vip, holder): (VIPConfiguration, NodeName) = try await Self.awaitMovable(request.vip, to: target, agent)
-      risks = await agent.parts.risks(of: .move(vip, to: target))
+      risks = await agent.parts.risks(of: .move([vip], to: target))
       steps = ["\(holder) hands VIP \(vip.name) to \(target), which announces it"]
       if risks.allSatisfy({ $0.kind == .successorFaulty }) {
         steps.append("open connections stay where they are until they close")

@@ -17,7 +17,7 @@ struct HandoverRisks: AgentPart, ClusterReading {
   func risks(of change: ProposedChange) async -> [Risk] {
     var forecast: Forecast = Forecast(view)
     switch change {
-    case .move(let vip, let target): return await risks(ofMoving: vip, to: target)
+    case .move(let vips, let target): return await risks(ofMoving: vips, to: target)
     case .order(let change): change(&forecast)
     case .configuration(let change): forecast.load(change.after)
     case .departure(let node):
@@ -26,19 +26,24 @@ struct HandoverRisks: AgentPart, ClusterReading {
       if let cause: String = freshReports[node]?.siteDuties?.refusal {
         risks.append(Risk(.noSuccessor, cause, price: "the drain waits for these names"))
       }
-      for vip in electedVIPs { risks += await self.risks(ofLeaving: vip, node, forecast.placement(of: vip).placement) }
+      var moves: [NodeName: [VIPConfiguration]] = [:]
+      for vip in electedVIPs {
+        let placement: Placement = forecast.placement(of: vip).placement
+        guard placement.holder == node else { continue }
+        if let next = placement.relief { moves[next, default: []].append(vip) } else { risks += lack(vip, placement) }
+      }
+      for (next, vips) in moves.sorted(by: { $0.key < $1.key }) {
+        risks += await self.risks(ofMoving: vips, to: next) + (await features.risks(of: .move(vips, to: next)))
+      }
       return risks
     default: return []
     }
     return forecast.risks
   }
 
-  private func risks(ofLeaving vip: VIPConfiguration, _ node: NodeName, _ placement: Placement) async -> [Risk] {
-    guard placement.holder == node else { return [] }
-    if let next: NodeName = placement.relief {
-      return await risks(ofMoving: vip, to: next) + (await features.risks(of: .move(vip, to: next)))
-    }
-    let others: [Contender] = placement.contenders.filter { $0.name != node }
+  /// For a VIP that no member would take from its holder.
+  private func lack(_ vip: VIPConfiguration, _ placement: Placement) -> [Risk] {
+    let others: [Contender] = placement.contenders.filter { $0.name != placement.holder }
     // The holder goes on serving until that member is ready.
     if vip.announcement == .arp, !vip.requires.contains(where: \.strict),
       others.contains(where: { $0.reason == .starting })
@@ -53,7 +58,14 @@ struct HandoverRisks: AgentPart, ClusterReading {
     ]
   }
 
-  private func risks(ofMoving vip: VIPConfiguration, to next: NodeName) async -> [Risk] {
+  private func risks(ofMoving vips: [VIPConfiguration], to next: NodeName) async -> [Risk] {
+    let resets: [String?] = vips.map(connectionLoss)
+    let keeping: [VIPConfiguration] = zip(vips, resets).filter { $1 == nil }.map(\.0)
+    return vips.flatMap { faults(of: next, for: $0) } + resets.compactMap { $0.map { Risk(.connectionsReset, $0) } }
+      + (await OwnConnections.losses(of: keeping, at: next, cluster)).map { Risk(.someConnectionsReset, $0) }
+  }
+
+  private func faults(of next: NodeName, for vip: VIPConfiguration) -> [Risk] {
     var risks: [Risk] = []
     let placement: Placement = placement(of: vip)
     let grades: Grades? = placement[next].flatMap { $0.grades.isBeaten ? $0.grades : nil }
@@ -68,11 +80,6 @@ struct HandoverRisks: AgentPart, ClusterReading {
     }
     if let doubt: String = cluster.state.networkFaults.doubts[next] {
       risks.append(Risk(.successorInDoubt, "VIP \(vip.name) would go to \(next), but \(doubt)"))
-    }
-    if let cause: String = connectionLoss(of: vip) {
-      risks.append(Risk(.connectionsReset, cause))
-    } else if let cause: String = await OwnConnections.loss(of: vip, at: next, cluster) {
-      risks.append(Risk(.someConnectionsReset, cause))
     }
     return risks
   }

@@ -153,7 +153,7 @@ struct Drill: ClusterReading, Sendable {
   private func knownFault(of member: NodeName) async -> String? {
     await beginHookTrial(on: member)
     guard service == nil, let vip else { return nil }
-    return await agent.parts.risks(of: .move(vip, to: member)).first { $0.kind == .successorFaulty }?.cause
+    return await agent.parts.risks(of: .move([vip], to: member)).first { $0.kind == .successorFaulty }?.cause
   }
 
   /// Returns the refusal.

@@ -28,10 +28,9 @@ actor DrillController: AgentPart, ClusterReading {
         return try ChannelAnswer(
           encoding: await DrillProbe(cluster: self.cluster, furtherPorts: []).responses(at: ports))
       case .countOwnConnections(let name):
-        guard let vip: VIPConfiguration = self.plan.cluster.vips.first(where: { $0.name == name }) else {
-          return try ChannelAnswer(encoding: 0)
-        }
-        return try ChannelAnswer(encoding: await OwnConnections.count(to: vip))
+        return try ChannelAnswer(encoding: await OwnConnections.counts(to: self.plan.cluster.vips)[name] ?? 0)
+      case .countAllOwnConnections:
+        return try ChannelAnswer(encoding: await OwnConnections.counts(to: self.plan.cluster.vips))
       case .isDrilling: return try ChannelAnswer(encoding: await self.running != nil)
       }
     })
@@ -68,7 +67,7 @@ actor DrillController: AgentPart, ClusterReading {
         all[index].cost = "the return of VIP \(vip.name) would reset its idle connections behind NAT or IPVS"
       }
       for standby in placement(of: vip).standbys where all[index].cost == nil {
-        all[index].cost = await OwnConnections.loss(of: vip, at: standby, cluster)
+        all[index].cost = await OwnConnections.losses(of: [vip], at: standby, cluster).first
       }
     }
     return all

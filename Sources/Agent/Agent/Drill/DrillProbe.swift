@@ -11,7 +11,9 @@ struct DrillProbe: ClusterReading {
     case probeVIP(String, furtherPorts: Set<UInt16>)
     case surveyVIP(String)
     case askPrograms([VIPPort])
+    /// Only release 0.3.0 sends or gets this.
     case countOwnConnections(String)
+    case countAllOwnConnections
     case isDrilling
   }
 

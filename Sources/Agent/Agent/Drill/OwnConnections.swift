@@ -8,28 +8,50 @@ internal import Kernel
 internal import Primitives
 
 enum OwnConnections {
-  /// Nil if that member has none, or does not respond.
-  static func loss(of vip: VIPConfiguration, at member: NodeName, _ cluster: Cluster) async -> String? {
-    guard !vip.standbysServe else { return nil }
-    let found: Int? =
-      member == cluster.plan.node
-      ? await count(to: vip)
-      : await cluster.peers.request(
-        DrillProbe.Command.countOwnConnections(vip.name), of: member, timeout: .milliseconds(500))?
-        .decoded(as: Int.self)
-    guard let found, found > 0 else { return nil }
-    return
-      "taking VIP \(vip.name) would reset \(DrainProgress.count(found, "connection")) of programs on \(member) to that VIP"
+  /// Release 0.3.0 reads all its sockets for each VIP, so it is asked about this many at most.
+  private static let maximumSingleCount: Int = 8
+
+  /// Empty if that member has none, or does not respond.
+  static func losses(of all: [VIPConfiguration], at member: NodeName, _ cluster: Cluster) async -> [String] {
+    let vips: [VIPConfiguration] = all.filter { !$0.standbysServe }
+    let found: [String: Int] = vips.isEmpty ? [:] : await counts(to: vips, at: member, cluster)
+    return vips.compactMap { vip in
+      guard let count: Int = found[vip.name], count > 0 else { return nil }
+      return
+        "taking VIP \(vip.name) would reset \(DrainProgress.count(count, "connection")) of programs on \(member) to that VIP"
+    }
   }
 
-  static func count(to vip: VIPConfiguration) async -> Int {
-    let addresses: Set<IPAddress> = Set(vip.addresses.map(\.address))
+  private static func counts(to vips: [VIPConfiguration], at member: NodeName, _ cluster: Cluster) async -> [String:
+    Int]
+  {
+    func ask(_ command: DrillProbe.Command) async -> ChannelAnswer? {
+      await cluster.peers.request(command, of: member, timeout: .milliseconds(500))
+    }
+    if member == cluster.plan.node { return await counts(to: vips) }
+    if cluster.peers.link.level(of: member) >= .numbered {
+      return await ask(.countAllOwnConnections)?.decoded(as: [String: Int].self) ?? [:]
+    }
+    var found: [String: Int] = [:]
+    for vip in vips.prefix(maximumSingleCount) {
+      found[vip.name] = await ask(.countOwnConnections(vip.name))?.decoded(as: Int.self)
+    }
+    return found
+  }
+
+  /// By VIP, from one reading of the kernel's table. VIPs without such connections are left out.
+  static func counts(to vips: [VIPConfiguration]) async -> [String: Int] {
+    let names: [IPAddress: String] = vips.reduce(into: [:]) { names, vip in
+      for prefix in vip.addresses { names[prefix.address] = vip.name }
+    }
     return await withCheckedContinuation { done in
       DispatchQueue.global().async {
-        let own: Set<IPAddress> = Set(NetlinkConnection.ownAddresses()).subtracting(addresses)
-        done.resume(
-          returning: ((try? ConnectionTable.open(addresses: own)) ?? []).count { addresses.contains($0.remote.address) }
-        )
+        var counts: [String: Int] = [:]
+        for one in (try? ConnectionTable.open(addresses: Set(NetlinkConnection.ownAddresses()))) ?? [] {
+          guard let name: String = names[one.remote.address], names[one.local.address] != name else { continue }
+          counts[name, default: 0] += 1
+        }
+        done.resume(returning: counts)
       }
     }
   }

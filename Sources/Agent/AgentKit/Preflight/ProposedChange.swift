@@ -12,8 +12,8 @@ package enum ProposedChange: Sendable {
   /// A member's drain. The parts must respond at once, because other drains wait meanwhile.
   case departure(NodeName)
   case removal(NodeName, afterDrain: Bool)
-  /// A VIP that follows no service, in a move or a drain.
-  case move(VIPConfiguration, to: NodeName)
+  /// VIPs that follow no service, in a move or a drain. A drain asks once for each successor.
+  case move([VIPConfiguration], to: NodeName)
   /// An order that changes the servers of pools, or the pools of routes.
   case order(@Sendable (inout Forecast) -> Void)
   /// These VIPs get another holder, by a move or a drain. The parts may take seconds to ask the world outside.

@@ -99,11 +99,17 @@ actor SteeringController: AgentPart, ClusterReading {
   }
 
   func risks(of change: ProposedChange) -> [Risk] {
-    guard case .move(let vip, let target) = change, vip.handover == .offers else { return [] }
+    guard case .move(let vips, let target) = change, vips.contains(where: { $0.handover == .offers }) else { return [] }
     advance()
-    let failures: [Condition] = survey.conditions(isRequired: vip.servers.areSteered).filter {
-      $0.code == .steeringFailing
+    return [true, false].flatMap { isSteered -> [Risk] in
+      let failures: [Condition] = survey.conditions(isRequired: isSteered).filter { $0.code == .steeringFailing }
+      return vips.filter { $0.handover == .offers && $0.servers.areSteered == isSteered }.flatMap {
+        risks(ofMoving: $0, to: target, failures)
+      }
     }
+  }
+
+  private func risks(ofMoving vip: VIPConfiguration, to target: NodeName, _ failures: [Condition]) -> [Risk] {
     let (holder, cutOff): (NodeName?, NodeName?) = (placement(of: vip).holder, brokenTunnels[vip.name]?[target])
     // Only one end of a broken link has the condition. A shared VIP may leave a holder that is to blame.
     func failure(at ends: NodeName?...) -> String? {
