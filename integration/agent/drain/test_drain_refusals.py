@@ -1,10 +1,12 @@
-"""What a drain refuses and warns of, a state disk that is full, and clocks that differ."""
+"""What a drain refuses and warns of, a state disk that is full or hangs, and clocks that differ."""
 
 import os
 import subprocess
 import time
 
-from lab import Backend, wait_until
+import pytest
+
+from lab import Backend, Volume, wait_until
 
 MEMBERS = """listeners:
   web: {bind: ["*:80"], pool: app}
@@ -77,6 +79,28 @@ def test_a_node_with_a_full_state_disk_is_drained_and_records_that_later(stage):
 
     wait_until(lambda: os.path.exists(os.path.join(there, "intents")) and is_recorded(), 15, "the record")
     wait_until(lambda: not any("in memory" in line for line in one.query("status")["warnings"]), 5, "no warning")
+
+
+@pytest.mark.slow
+def test_a_node_with_a_hung_state_disk_is_drained(stage, tmp_path):
+    cluster = stage.cluster(nodes=2, start=False)
+    one, other = cluster.agents
+    state, disk = os.path.join(one.directory, "state"), Volume(tmp_path / "disk", "/", 64 << 20)
+    subprocess.check_call(["mount", "-o", "loop", disk.image, state])
+    try:
+        cluster.start()
+        cluster.wait_for_holder()
+        cluster.give_time_to_settle()
+        disk.hang(state)
+        drained = other.afloat("drain", one.name, "--until-reboot")
+        assert drained.returncode == 0 and f"applied on {one.name}, but not saved to its disk" in drained.stdout, drained
+        assert any("in memory only" in line for line in one.query("status")["warnings"])
+        disk.work()
+        wait_until(lambda: not any("in memory" in line for line in one.query("status")["warnings"]), 15, "no warning")
+    finally:
+        disk.work()
+        cluster.stop()
+        subprocess.call(["umount", "--lazy", state])
 
 
 AHEAD = """

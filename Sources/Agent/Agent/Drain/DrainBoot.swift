@@ -2,6 +2,7 @@
 // in which of them it heard of the drain.
 
 internal import AgentKit
+internal import Dispatch
 internal import Drains
 package import Intents
 internal import Kernel
@@ -11,6 +12,8 @@ package struct DrainBoot: Sendable {
   private let path: String
   /// The kernel's, another one after each start; empty where there is none.
   private let boot: String
+  /// A hung disk must not stop the drain.
+  fileprivate let disk: DispatchQueue = DispatchQueue(label: "drained-in-boot")
 
   /// - Parameter boot: for tests; else the kernel's.
   package init(directory: String, boot: String? = nil) {
@@ -61,9 +64,12 @@ extension DrainTracker {
   }
 
   static func note(_ drain: DrainIntent, _ boot: DrainBoot, _ controls: any NodeControls) {
-    do { try boot.note(drain) } catch {
-      controls.record(
-        "warning", subject: "drain", cause: "cannot save the boot ID for `drain --until-reboot`: \(error)")
+    guard drain.untilReboot else { return }
+    boot.disk.async {
+      do { try boot.note(drain) } catch {
+        controls.record(
+          "warning", subject: "drain", cause: "cannot save the boot ID for `drain --until-reboot`: \(error)")
+      }
     }
   }
 }

@@ -1,5 +1,5 @@
-// The intents of this node: in memory for readers, and on the disk (STATE_DIR/intents) before a write is acknowledged. A disk that
-// takes nothing does not keep an operator from emptying the node: what was asked for is in force in memory, and is written later.
+// The intents of this node, in memory and on the disk (STATE_DIR/intents). A change is in force before it is written, so a disk that
+// is full or hangs does not keep an operator from emptying the node.
 
 package import Intents
 internal import Kernel
@@ -11,14 +11,12 @@ package final class IntentsStore: Sendable {
     var warning: String?
     /// Set while what is on the disk must not be overwritten.
     var refusal: String?
-    /// Why the disk has an older document.
-    var unwritten: String?
+    var isSaved: Bool = true
   }
 
   private let file: StateFile<Intents>
   private let current: Mutex<Current>
-  /// Held while a write is on its way to the disk, so that readers never wait for it.
-  private let writing = Mutex(())
+  private let disk: DiskQueue = DiskQueue(label: "intents")
 
   /// Reads what is there. A damaged file is never guessed at: it is renamed to `intents.damaged`, `warning` says so, and the
   /// document starts empty until a peer's arrives.
@@ -52,48 +50,34 @@ package final class IntentsStore: Sendable {
   /// For `status`; nil when all is well.
   package var warning: String? { current.withLock { $0.warning } }
 
-  /// Why what is in memory is not on the disk; nil when it is.
-  package var unwritten: String? { current.withLock { $0.unwritten } }
+  /// The reason why the disk has an older document; nil if it has not.
+  package var unwritten: String? { disk.fault }
 
-  /// Changes the document, on the disk first, and returns it; if the disk refuses, in memory only, and `unwritten` says why.
-  /// Waits for the disk: not for a thread that must not block. Throws `IntentsFault` if the change is none; then nothing has
-  /// changed.
+  /// Changes the document in memory, and returns it. After an error nothing has changed.
   @discardableResult
   package func update(_ change: (inout Intents) throws -> Void) throws -> Intents {
-    try writing.withLock { _ in
-      let (before, refusal) = current.withLock { ($0.intents, $0.refusal) }
-      var after = before
+    try current.withLock { current in
+      var after = current.intents
       try change(&after)
-      if after == before { return before }
-      if let refusal { throw IntentsFault.damaged(why: refusal) }
+      if after == current.intents { return after }
+      if let refusal = current.refusal { throw IntentsFault.damaged(why: refusal) }
       guard after.text.utf8.count <= Intents.maximumTextByteCount else {
         throw IntentsFault.damaged(why: "the file would be longer than \(Intents.maximumTextByteCount) bytes")
       }
-      let fault = write(after)
-      current.withLock {
-        $0.intents = after
-        $0.unwritten = fault
-      }
+      (current.intents, current.isSaved) = (after, false)
       return after
     }
   }
 
-  /// Writes what the disk has not taken. False if there is nothing, or the disk still refuses.
-  package func writeAgain() -> Bool {
-    writing.withLock { _ in
-      let (intents, before) = current.withLock { ($0.intents, $0.unwritten) }
-      guard before != nil else { return false }
-      let fault = write(intents)
-      current.withLock { $0.unwritten = fault }
-      return fault == nil
-    }
-  }
-
-  /// Why not; nil if it is on the disk.
-  private func write(_ intents: Intents) -> String? {
-    do throws(SystemError) {
-      try file.write(intents)
+  /// Returns once the document is on the disk, or with the reason why it is not.
+  @discardableResult
+  package func save() async -> String? {
+    guard !current.withLock({ $0.isSaved }) else { return nil }
+    return await disk.write { [self] in
+      let intents: Intents = intents
+      do throws(SystemError) { try file.write(intents) } catch { return "\(error)" }
+      current.withLock { $0.isSaved = $0.intents == intents }
       return nil
-    } catch { return "\(error)" }
+    }
   }
 }

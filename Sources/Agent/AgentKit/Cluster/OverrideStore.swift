@@ -3,7 +3,6 @@
 
 internal import APIModel
 internal import Control
-internal import Dispatch
 package import Intents
 internal import Kernel
 package import Primitives
@@ -26,8 +25,7 @@ package final class OverrideStore: AgentPart {
   private let store: IntentsStore
   private let peers: PeerChannel
   private let steps: StepRequests
-  /// Writes happen here, not on a thread that tasks need.
-  private let disk = DispatchQueue(label: "intents")
+  private let wasUnwritten: Atomic<Bool> = Atomic(false)
   private let lastPush = Mutex<[NodeName: Instant]>([:])
   private let nextWrite = Mutex(Instant(nanoseconds: 0))
 
@@ -41,16 +39,19 @@ package final class OverrideStore: AgentPart {
 
   package var intents: Intents { store.intents }
 
-  /// Blocks on the disk, and so is for the time before the agent runs.
-  package func updateAtStart(_ change: (inout Intents) throws -> Void) throws { try store.update(change) }
+  /// For the time before the agent runs. The disk follows.
+  package func updateAtStart(_ change: (inout Intents) throws -> Void) throws {
+    try store.update(change)
+    Task { [store] in await store.save() }
+  }
 
-  /// Changes the document here, and acts on it. It is on the disk on return, unless the disk refuses.
+  /// Changes the document here, and acts on it. It is on the disk on return, unless the disk refuses or hangs.
   @discardableResult
   package func update(_ change: @escaping @Sendable (inout Intents) throws -> Void) async throws -> Intents {
-    let intents = try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Intents, any Error>) in
-      disk.async { [store] in continuation.resume(with: Result { try store.update(change) }) }
-    }
+    let intents: Intents = try store.update(change)
+    async let saving: String? = store.save()
     await steps.perform()
+    _ = await saving
     return intents
   }
 
@@ -129,14 +130,13 @@ package final class OverrideStore: AgentPart {
     for member in controls.view.elector?.members ?? [] where member.name != node && member.state == .alive {
       if let digest = member.intentsDigest, digest != 0 { push(to: member.name, ifOtherThan: digest) }
     }
-    let now = step.now
-    guard store.unwritten != nil, now >= nextWrite.withLock({ $0 }) else { return }
-    nextWrite.withLock { $0 = now + Self.writeInterval }
-    disk.async { [store, controls] in
-      if store.writeAgain() {
-        controls.record("intents_written", subject: store.path, cause: "drains and overrides are saved to disk again")
-      }
+    let (now, isUnwritten): (Instant, Bool) = (step.now, store.unwritten != nil)
+    if wasUnwritten.exchange(isUnwritten, ordering: .relaxed), !isUnwritten {
+      controls.record("intents_written", subject: store.path, cause: "drains and overrides are saved to disk again")
     }
+    guard isUnwritten, now >= nextWrite.withLock({ $0 }) else { return }
+    nextWrite.withLock { $0 = now + Self.writeInterval }
+    Task { [store] in await store.save() }
   }
 
   package func contribute(to sources: inout APISources) {
@@ -147,6 +147,6 @@ package final class OverrideStore: AgentPart {
       Condition(
         .stateNotStored, .agent,
         "drains and overrides are in memory only, and may be lost when the agent restarts: \(fault)",
-        remedy: "free up space in the state directory; the agent then saves them"))
+        remedy: "free up space in the state directory, or repair its disk; the agent then saves them"))
   }
 }

@@ -181,7 +181,7 @@ final class ZoneKeeper: Sendable {
 
   /// Returns when the register is on the disk, or with the cause why it is not.
   func write() async -> String? {
-    await withCheckedContinuation { done in store.write({ self.content }, done: { done.resume(returning: $0) }) }
+    await store.write { self.content }
   }
 
   /// Asks a server to restart its machine. Returns its refusal; a connection that ends instead of answering counts as a yes.

@@ -1,7 +1,6 @@
 // The register on the disk (STATE_DIR/zone.json). Writes have a queue of their own, and one write serves all changes before it.
 
 internal import AgentKit
-internal import Dispatch
 internal import FoundationEssentials
 internal import Kernel
 internal import Synchronization
@@ -21,8 +20,6 @@ final class ZoneStore: Sendable {
   }
   private struct State {
     var written: (digest: UInt64, verdicts: Roster.Verdicts)
-    var waiting: [@Sendable (String?) -> Void] = []
-    var fault: String?
     var isPlanned = false
   }
 
@@ -33,7 +30,7 @@ final class ZoneStore: Sendable {
   /// False while the path holds a file that could be neither read nor put aside.
   private let mayWrite: Bool
   private let state: Mutex<State>
-  private let queue = DispatchQueue(label: "zone")
+  private let disk: DiskQueue = DiskQueue(label: "zone")
 
   /// A damaged file is put aside, and the register stays empty until a peer's arrives.
   init(directory: String) {
@@ -59,33 +56,28 @@ final class ZoneStore: Sendable {
   }
 
   var warnings: [String] {
-    let unwritten = state.withLock { $0.fault }.map {
+    let unwritten = disk.fault.map {
       "the server registry could not be saved, and is in memory only: \($0)"
     }
     return [readFault, unwritten].compactMap { $0 }
   }
 
-  /// `done` gets the cause if the disk has refused.
-  func write(_ content: @escaping @Sendable () -> Content, done: @escaping @Sendable (String?) -> Void) {
-    state.withLock { $0.waiting.append(done) }
-    queue.async {
-      let waiting = self.state.withLock { exchange(&$0.waiting, with: []) }
-      guard !waiting.isEmpty else { return }
-      let fault = self.write(content())
-      for done in waiting { done(fault) }
-    }
+  /// Returns the cause if the disk refuses or hangs.
+  func write(_ content: @escaping @Sendable () -> Content) async -> String? {
+    await disk.write { self.store(content()) }
   }
 
   /// For changes that nobody waits for. It tries until the disk takes them.
   func writeSoon(_ content: @escaping @Sendable () -> Content, milliseconds: Int = 500) {
     guard !state.withLock({ exchange(&$0.isPlanned, with: true) }) else { return }
-    queue.asyncAfter(deadline: .now() + .milliseconds(milliseconds)) {
-      self.state.withLock { $0.isPlanned = false }
-      if self.write(content()) != nil { self.writeSoon(content, milliseconds: 5_000) }
+    Task {
+      try await Task.sleep(for: .milliseconds(milliseconds))
+      state.withLock { $0.isPlanned = false }
+      if await write(content) != nil { writeSoon(content, milliseconds: 5_000) }
     }
   }
 
-  private func write(_ content: Content) -> String? {
+  private func store(_ content: Content) -> String? {
     let mark = (content.register.digest, content.verdicts)
     guard state.withLock({ $0.written != mark }) else { return nil }
     var fault = mayWrite ? nil : "\(file.path) cannot be read (repair or remove it, then restart the agent)"
@@ -94,10 +86,7 @@ final class ZoneStore: Sendable {
         register: content.register.whole, out: content.verdicts.out.sorted(), lost: content.verdicts.lost.sorted())
       if mayWrite { try file.write(document) }
     } catch { fault = "\(error)" }
-    state.withLock {
-      $0.fault = fault
-      if fault == nil { $0.written = mark }
-    }
+    if fault == nil { state.withLock { $0.written = mark } }
     return fault
   }
 }
