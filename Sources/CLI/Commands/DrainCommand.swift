@@ -94,7 +94,7 @@ struct DrainCommand: ParsableCommand {
           throw CommandFailure(fault.description, exitStatus: exitStatus(of: fault))
         }
         if exchange(&told, with: error.error) != error.error {
-          Terminal.write("waiting: \(Words.printable(told))\n", toError: true)
+          Terminal.write(connection.views.lines("waiting: \(told)"), toError: true)
         }
         // A server may ask once in 5 s, and many may wait together.
         Terminal.pause(min(.milliseconds(.random(in: 5_000...7_000)), max(.zero, deadline - Clock.monotonic)))
@@ -103,13 +103,19 @@ struct DrainCommand: ParsableCommand {
   }
 
   func run() throws {
-    let response = try Self.ask(try request(), connection, within: try queueTime())
+    let response: AgentClient.Answer<APIDrainAnswer>
+    do { response = try Self.ask(try request(), connection, within: try queueTime()) } catch let failure
+      as CommandFailure where !connection.json
+    {
+      Terminal.write(connection.views.lines("afloat: \(failure)"), toError: true)
+      throw ExitCode(failure.exitStatus)
+    }
     let answer: APIDrainAnswer = try response.value()
     if check || detach || !answer.recorded {
       if connection.json { return Terminal.write(connection.line(response.bytes)) }
       Terminal.write(
-        Words.printable("\(answer.node) \(answer.recorded ? "is being drained" : "would be drained")") + "\n")
-      for step in answer.steps { Terminal.write("  " + Words.printable(step) + "\n") }
+        connection.views.lines("\(answer.node) \(answer.recorded ? "is being drained" : "would be drained")"))
+      for step in answer.steps { Terminal.write(connection.views.lines(step, indent: 2)) }
       return
     }
     try Self.watch(answer, connection)
@@ -129,11 +135,11 @@ struct DrainCommand: ParsableCommand {
     _ answer: APIDrainAnswer, _ connection: ConnectionOptions, printsResult: Bool = true, limit: TimeSpan? = nil
   ) throws {
     Terminal.onInterrupt(
-      say: "\nstopped watching; the drain continues (`afloat status` shows it, `afloat undrain` ends it)\n")
+      say: "\nstopped watching; the drain continues until you run `afloat undrain`\n")
     let started = Clock.monotonic
     var progress = DrainProgress(node: answer.node, isTerminal: Terminal.outputIsTerminal, views: connection.views)
     if !connection.json {
-      for step in answer.steps { Terminal.write("  " + Words.printable(step) + "\n") }
+      for step in answer.steps { Terminal.write(connection.views.lines(step, indent: 2)) }
     }
     var lastContact = Clock.monotonic
     while true {

@@ -5,6 +5,9 @@ package import APIModel
 internal import Control
 
 package struct DrainProgress {
+  /// A line for a log only counts the further ones.
+  private static let blockersInLine: Int = 4
+
   package let node: String
   package let isTerminal: Bool
   package let views: Views
@@ -21,38 +24,36 @@ package struct DrainProgress {
 
   /// What to print, and the exit status once the watch is over. `drain` is nil if the agent knows of none.
   package mutating func update(_ drain: APIDrain?, elapsedSeconds: Int64) -> (text: String, exitStatus: Int32?) {
-    let name = Words.printable(node)
     guard let drain else {
       // A restarted agent may need a moment to read what it knows.
       missing += 1
       if missing < 10 { return ("", nil) }
-      return (erase() + "the drain of \(name) was cancelled (afloat events names the cause)\n", 1)
+      return (erase() + views.lines("the drain of \(node) was cancelled (afloat events names the cause)"), 1)
     }
     missing = 0
     let time = Words.span(seconds: elapsedSeconds)
     switch drain.phase {
     case .drained:
-      let error: String = drain.error.map { ", but \(Words.printable($0))" } ?? ""
-      return (erase() + "\(name) is drained (\(time))\(ended(drain))\(error)\n", drain.error == nil ? 0 : 1)
+      let error: String = drain.error.map { ", but \($0)" } ?? ""
+      return (erase() + views.lines("\(node) is drained (\(time))\(ended(drain))\(error)"), drain.error == nil ? 0 : 1)
     case .deadlinePassed:
-      let left = drain.blocking.map { "  " + views.blocker($0) + "\n" }.joined()
-      return (erase() + "\(name) was not empty at the deadline (\(time))\(ended(drain)); remaining:\n\(left)", 4)
+      let head: String = views.lines("\(node) was not empty at the deadline (\(time))\(ended(drain)); remaining:")
+      return (erase() + head + views.blockers(of: drain), 4)
     case .draining: break
     }
-    let blocking = drain.blocking.map { views.blocker($0) }
+    let head: String = "draining \(node), \(time)" + (drain.blocking.isEmpty ? "" : ", waiting for")
     if isTerminal {
-      let shown = blocking.prefix(12)
-      var lines = ["draining \(name), \(time)" + (blocking.isEmpty ? "" : ", waiting for")] + shown.map { "  " + $0 }
-      if blocking.count > shown.count { lines.append("  and \(blocking.count - shown.count) more") }
-      let text = erase() + lines.map { $0 + "\n" }.joined()
-      linesOnScreen = lines.count
+      let block: String = views.lines(head) + views.blockers(of: drain)
+      let text: String = erase() + block
+      linesOnScreen = block.count { $0 == "\n" }
       return (text, nil)
     }
+    let rest: Int = drain.blocking.count - Self.blockersInLine
+    let blocking: [String] = drain.blocking.prefix(Self.blockersInLine).map(\.text) + (rest > 0 ? ["\(rest) more"] : [])
     guard blocking != lastBlocking || !hasStarted else { return ("", nil) }
     hasStarted = true
     lastBlocking = blocking
-    let waits = blocking.isEmpty ? "" : ", waiting for " + blocking.joined(separator: "; ")
-    return ("draining \(name), \(time)\(waits)\n", nil)
+    return (views.lines(head + (blocking.isEmpty ? "" : " ") + blocking.joined(separator: "; ")), nil)
   }
 
   private func ended(_ drain: APIDrain) -> String {

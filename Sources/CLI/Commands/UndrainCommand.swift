@@ -29,15 +29,11 @@ struct UndrainCommand: ParsableCommand {
   }
 
   private func show(_ answer: APIUndrainAnswer) {
-    Terminal.write(
-      Words.printable("\(answer.node) \(answer.changed ? "is back in service" : "was not drained")") + "\n")
-    if let lifted = answer.lifted {
-      Terminal.write("  " + Words.printable("this ends the drain requested by \(lifted)") + "\n")
-    }
-    for vip in answer.moved ?? [] {
-      Terminal.write("  " + Words.printable("VIP \(vip) is back on \(answer.node)") + "\n")
-    }
-    for line in answer.unwritten { Terminal.write("  " + Words.printable(line) + "\n") }
-    for server in answer.down { Terminal.write("  " + Words.printable("warning: \(server)") + "\n") }
+    let views: Views = connection.views
+    var details: [String] = answer.lifted.map { ["this ends the drain requested by \($0)"] } ?? []
+    details += (answer.moved ?? []).map { "VIP \($0) is back on \(answer.node)" }
+    details += answer.unwritten + answer.down.map { "warning: \($0)" }
+    Terminal.write(views.lines("\(answer.node) \(answer.changed ? "is back in service" : "was not drained")"))
+    for line in details { Terminal.write(views.lines(line, indent: 2)) }
   }
 }

@@ -225,32 +225,49 @@ package struct Views {
 
   package func drains(_ drains: [APIDrain]) -> String {
     drains.map { drain in
-      var line = style.paint("drain", .quiet) + " \(Words.printable(drain.node)): " + phase(drain)
-      line += ", requested by \(Words.printable(drain.by)) \(Words.ago(drain.since, now: now))"
-      if !drain.reason.isEmpty { line += " (\(Words.printable(drain.reason)))" }
+      let (phase, tone): (String, Style.Tone) = phase(drain)
+      let head: String = "drain \(drain.node): \(phase)"
+      var line = head + ", requested by \(drain.by) \(Words.ago(drain.since, now: now))"
+      if !drain.reason.isEmpty { line += " (\(drain.reason))" }
       if drain.phase == .draining, let deadline = drain.deadline {
         line += ", deadline \(Words.until(deadline, now: now))"
       }
       if drain.untilReboot { line += ", until it reboots" }
       if drain.untilHealthy == true { line += drain.untilReboot ? " and is healthy" : ", until it is healthy" }
-      return line + "\n" + drain.blocking.map { "  waits for " + blocker($0) + "\n" }.joined()
+      let text: String = lines(line)
+      let painted: String = style.paint("drain", .quiet) + " \(drain.node): " + style.paint(phase, tone)
+      return (text.hasPrefix(head) ? painted + text.dropFirst(head.count) : text)
+        + blockers(of: drain, prefix: "waits for ")
     }.joined()
   }
 
-  private func phase(_ drain: APIDrain) -> String {
+  private func phase(_ drain: APIDrain) -> (String, Style.Tone) {
     switch drain.phase {
-    case .draining: style.paint("draining", .warning)
-    case .drained: style.paint("drained", .good)
-    case .deadlinePassed: style.paint("not empty at the deadline", .bad)
+    case .draining: ("draining", .warning)
+    case .drained: ("drained", .good)
+    case .deadlinePassed: ("not empty at the deadline", .bad)
     }
   }
 
-  /// `server app/n1 on n2: 3 connections`.
-  package func blocker(_ blocker: APIBlocker) -> String {
-    let kind = blocker.kind == .vip ? "VIP" : blocker.kind.rawValue
-    let place = blocker.node.isEmpty ? "" : " on \(blocker.node)"
-    let detail = blocker.detail.isEmpty ? Words.count(blocker.connections, "connection") : blocker.detail
-    return Words.printable("\(kind) \(blocker.name)\(place): \(detail)")
+  /// Breaks between words where the terminal is too narrow. The later lines are indented further.
+  package func lines(_ text: String, indent: Int = 0) -> String {
+    var (rest, margin, all): (Cell, Int, String) = (Cell(text), indent, "")
+    repeat {
+      let room: Int = max(1, (width ?? .max) - margin)
+      let (line, later): (String, String) = rest.text.count > room ? rest.split(at: room) : (rest.text, "")
+      all += String(repeating: " ", count: margin) + line + "\n"
+      (rest.text, margin) = (later, indent + 2)
+    } while !rest.text.isEmpty
+    return all
+  }
+
+  /// The first twelve, and the number of the others.
+  func blockers(of drain: APIDrain, prefix: String = "") -> String {
+    let limit: Int = 12
+    let rest: Int = drain.blocking.count - limit
+    return (drain.blocking.prefix(limit).map { prefix + $0.text } + (rest > 0 ? ["and \(rest) more"] : [])).map {
+      lines($0, indent: 2)
+    }.joined()
   }
 
   package func events(_ events: [APIEvent]) -> String {
@@ -260,5 +277,14 @@ package struct Views {
       let line = "\(event.time)  \(event.node)  \(event.kind)  \(event.subject)  \(event.cause)"
       return Words.printable(line + (steps.isEmpty ? "" : "  [\(steps)]")) + "\n"
     }.joined()
+  }
+}
+
+extension APIBlocker {
+  /// `server app/n1 on n2: 3 connections`.
+  var text: String {
+    let place: String = node.isEmpty || kind == .node ? "" : " on \(node)"
+    let noun: String = kind == .vip ? "VIP " : kind == .listener ? "" : "\(kind.rawValue) "
+    return "\(noun)\(name)\(place): \(detail.isEmpty ? Words.count(connections, "connection") : detail)"
   }
 }

@@ -296,6 +296,22 @@ import Testing
         + "  server app/n2 on n1: 3 connections\n  VIP web on n2: no successor is eligible\n")
   }
 
+  @Test("no line of a drain exceeds the terminal, and none names a node twice") func drainOnNarrowTerminal() {
+    var drain = Self.drain
+    drain.blocking = [
+      APIBlocker(kind: .node, name: "n3", node: "n3", connections: 0, detail: "has not learned of the drain yet"),
+      APIBlocker(kind: .listener, name: "VIP addresses", node: "n2", connections: 1, detail: "1 client connection"),
+    ]
+    let views = Views(style: Style(isColoured: false, width: 40), now: Self.now)
+    var progress = DrainProgress(node: "n2", isTerminal: true, views: views)
+    #expect(
+      progress.update(drain, elapsedSeconds: 0).text
+        == "draining n2, 0 s, waiting for\n  node n3: has not learned of the drain\n    yet\n"
+        + "  VIP addresses on n2: 1 client\n    connection\n")
+    #expect(progress.update(drain, elapsedSeconds: 1).text.hasPrefix("\u{1b}[5A"))
+    #expect(views.drains([drain]).split(separator: "\n").allSatisfy { $0.count <= 40 })
+  }
+
   @Test("a drain that somebody else ended is noticed, a moment without it is not") func drainEndedByOthers() {
     var progress = DrainProgress(node: "n2", isTerminal: false, views: Self.plain)
     for _ in 0..<9 { #expect(progress.update(nil, elapsedSeconds: 1).exitStatus == nil) }

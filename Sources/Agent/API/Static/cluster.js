@@ -116,7 +116,8 @@ export function membersView(page, status) {
 }
 
 function drainRow(page, drain) {
-  const blockers = drain.blocking.map((one) => `${one.kind} ${one.name} on ${one.node} (${one.detail})`);
+  const blockers = drain.blocking.map(({ kind, name, node, detail }) =>
+    `${kind === "listener" ? "" : `${kind} `}${name}${kind === "node" ? "" : ` on ${node}`} (${detail})`);
   const cells = [
     nameCell(drain.node, `by ${drain.by}`),
     [stateMark(drain.phase), note(age(page, drain.since))],

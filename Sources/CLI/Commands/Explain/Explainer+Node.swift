@@ -44,7 +44,7 @@ extension Explainer {
     if let drain = drain(of: name) {
       result.why.insert(
         contentsOf: [words(drain)]
-          + drain.blocking.map { "the drain waits for \($0.kind.rawValue) \($0.name) on \($0.node): \($0.detail)" },
+          + drain.blocking.map { "the drain waits for \($0.text)" },
         at: 0)
       result.changes.insert(
         "`afloat undrain \(name)`\(drain.untilReboot ? " or a reboot" : "") puts it back into service", at: 0)
