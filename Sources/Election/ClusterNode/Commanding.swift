@@ -50,7 +50,10 @@ extension NodeCore {
       if keepsWithoutCarrier(vip.value) { drop(vip, cause: .noCarrier, now: now, effects: &effects) }
       noteAnswer(for: vip, now: now)
     case .announcedElsewhere(let vip):
-      guard vips[vip.value].claim.contestedSince != nil else { break }
+      guard vips[vip.value].claim.contestedSince != nil else {
+        meetRivalOfGroup(at: vip, now: now, effects: &effects)
+        break
+      }
       vips[vip.value].claim.defendSoon(now: now)
       step(vip, now: now, effects: &effects)
     case .disputed(let vip, let member):

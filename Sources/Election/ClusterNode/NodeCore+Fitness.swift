@@ -39,6 +39,32 @@ extension NodeCore {
     candidacies[vip, selfIndex].grades?.contact ?? .connected <= .claimedAlone
   }
 
+  /// See `OwnStanding.displaced`. A deaf member and a mute one look alike, so only the grades can tell which one would serve.
+  func displacedHolders(_ vip: VIPIndex, now: Instant) -> UInt64 {
+    var displaced: UInt64 = 0
+    for other in 0..<memberCount where other != selfIndex.value && candidacies[vip, MemberIndex(other)].mayBeDeaf {
+      let member: MemberIndex = MemberIndex(other)
+      guard !vips[vip.value].needsLease, vips[vip.value].fitness.isGraded, members.isAlive(member),
+        members.isHeardDirectly(member, now: now), !members.hearsUs(member, now: now)
+      else { continue }
+      var (ours, theirs, advisory): (Grades, Grades, Checks) = (Grades(), Grades(), Checks())
+      func add(_ part: VIPIndex) {
+        let (own, told): (Grades, Grades) = (
+          candidacies[part, selfIndex].knownGrades, candidacies[part, member].knownGrades
+        )
+        ours.bad.formUnion(own.bad)
+        ours.good.formUnion(own.good.intersection(told.bad))
+        theirs.bad.formUnion(told.bad)
+        advisory.formUnion(vips[part.value].fitness.advisory)
+      }
+      add(vip)
+      for part in vips[vip.value].group { add(part) }
+      ours.isAvailable = vips[vip.value].isClaimed || candidacies[vip, selfIndex].eligible
+      if ours.beats(theirs, ignoring: advisory) { displaced |= 1 << UInt64(other) }
+    }
+    return displaced
+  }
+
   private func loweredPriority(_ vip: VIPIndex, _ grades: Grades, now: Instant) -> UInt16? {
     if grades.isBeaten { return Candidacy.beatenPriority }
     if vips[vip.value].isClaimed { return nil }
@@ -65,6 +91,8 @@ extension NodeCore {
     // A node that turns deaf loses the holder first, and claims while the last echoes of the others still count.
     let isNewClaim: Bool = situation.isHolder && candidacies[vip, selfIndex].position != .holder
     situation.isHeard = isNewClaim ? members.isFreshlyAcknowledged(now: now) : !members.isUnacknowledged(now: now)
+    // A displaced member must yield once it hears this node again, so this node advertises the better contact.
+    if situation.isHolder, displacedHolders(vip, now: now) != 0 { situation.isHeard = true }
     situation.wasHeard = isEchoed
     for other in 0..<memberCount where other != selfIndex.value && members.isAlive(MemberIndex(other)) {
       situation.hearsMember = true

@@ -37,7 +37,7 @@ extension NodeCore {
         gainedAt: vips[slot].gainedAt, gainedByMove: vips[slot].gainedByMove,
         lease: isLeased(slot) ? vips[slot].lease : nil, refusedBy: refusing(vip),
         addresses: faults.contains(.addressesIgnored) ? 0 : vips[slot].addresses)
-      standing.advisory = vips[slot].fitness.advisory
+      (standing.advisory, standing.displaced) = (vips[slot].fitness.advisory, displacedHolders(vip, now: now))
       var decision = vips[slot].claim.decide(
         vip, own: standing, members: members, candidacies: candidacies, now: now)
       decision = decideForGroup(decision, vip, now: now)

@@ -44,8 +44,41 @@ extension NodeCore {
     guard looksForHolders, vips[slot].isConfigured, !vips[slot].isClaimed else { return }
     let isSecond: Bool = goesByAnswers(slot) && configuration.members.contains { $0.name < configuration.node }
     let until = now + max(Self.answerMemory, longestDetection, span) + (isSecond ? Self.secondTurn : .zero)
-    vips[slot].heldUnheardUntil = max(vips[slot].heldUnheardUntil ?? until, until)
-    noteStep(slot)
+    holdBack(vip, until: until)
+    for part in vips[slot].group where !vips[part.value].isClaimed { holdBack(part, until: until) }
+  }
+
+  private mutating func holdBack(_ vip: VIPIndex, until: Instant) {
+    vips[vip.value].heldUnheardUntil = max(vips[vip.value].heldUnheardUntil ?? until, until)
+    noteStep(vip.value)
+  }
+
+  /// The heartbeats' network may fall silent while a group's other network works. The two holders then meet only there, by their
+  /// announcements. A member that has just lost all others gives the group up, unless it is the earlier holder of a pair.
+  mutating func meetRivalOfGroup(at vip: VIPIndex, now: Instant, effects: inout EffectBuffer) {
+    let (slot, group): (Int, VIPGroup) = (vip.value, vips[vip.value].group)
+    guard heedsAnswers, !group.isEmpty, vips[slot].hasOwnLink, vips[slot].phase == .holding else { return }
+    var (hearsMember, hadContact): (Bool, Bool) = (false, false)
+    for other in 0..<memberCount where other != selfIndex.value && members[MemberIndex(other)].isConfigured {
+      let member: MemberIndex = MemberIndex(other)
+      hearsMember = hearsMember || members.isAlive(member)
+      if let heardAt: Instant = members[member].heardAt,
+        now - heardAt < longestDetection + ElectionLimits.deafRivalGrace
+      {
+        hadContact = true
+      }
+    }
+    if !hearsMember, hadContact, isCutOff || hasClaimedAlone(vip) {
+      (isEchoed, listeningSince) = (false, now)
+      for part in group { holdBack(part, until: now + max(Self.answerMemory, longestDetection)) }
+      for part in group where vips[part.value].isClaimed {
+        if case .removing = vips[part.value].phase { continue }
+        drop(part, cause: .becameIneligible(selfIndex), now: now, effects: &effects)
+      }
+    } else if hadContact, now >= vips[slot].groupDefendsAt {
+      vips[slot].groupDefendsAt = now + ElectionLimits.deafRivalGrace
+      for part in group { announceAgain(part.value, now: now) }
+    }
   }
 
   mutating func yieldIfCutOff(_ vip: VIPIndex, cause: TransitionCause, now: Instant, effects: inout EffectBuffer) {

@@ -74,6 +74,8 @@ struct VIPRecord: Sendable {
   var claimedByStrangers: UInt64 = 0
   /// A member says that it holds it, and does not hear this node.
   var heldUnheardUntil: Instant?
+  /// Two holders must not answer each other's announcements for ever, so the group's next defence waits until then.
+  var groupDefendsAt: Instant = Instant(nanoseconds: .min)
   var announcements = AnnouncementSchedule()
   /// After a takeover: the end of the silent holder's `deafRivalGrace`.
   var secondBurstAt: Instant = .distantFuture

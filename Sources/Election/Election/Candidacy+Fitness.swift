@@ -11,6 +11,9 @@ extension Candidacy {
   package var isBeaten: Bool { grades?.isBeaten == true }
   package var knownGrades: Grades { grades ?? .beforeFirstResults(isEligible: eligible) }
 
+  /// It claims the VIP, and has lost its contact with all members.
+  package var mayBeDeaf: Bool { position == .holder && (grades?.contact ?? .connected) != .connected }
+
   /// An eligible member outranks an ineligible one anyway.
   package func beats(_ other: Grades, isEligible: Bool, ignoring advisory: Checks) -> Bool {
     eligible == isEligible && !isOutdated && knownGrades.beats(other, ignoring: advisory)

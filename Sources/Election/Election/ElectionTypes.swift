@@ -97,6 +97,8 @@ package enum TransitionCause: Hashable, Sendable {
   case vacant
   /// The holder fell silent for its detection time.
   case holderDead(MemberIndex)
+  /// The holder hears no member, and fails a check that this node passes.
+  case holderDeaf(MemberIndex)
   /// The holder's agent said that its elector ended.
   case holderResigned(MemberIndex)
   /// The holder left in order.
@@ -151,6 +153,7 @@ package enum TransitionCause: Hashable, Sendable {
     case .none: "never held"
     case .vacant: "nobody held it"
     case .holderDead(let member): "\(name(member)) became unreachable"
+    case .holderDeaf(let member): "\(name(member)) receives no heartbeats, and fails a check"
     case .holderResigned(let member): "the elector of \(name(member)) exited"
     case .holderLeft(let member): "\(name(member)) left"
     case .holderReleased(let member): "\(name(member)) released it"
@@ -195,10 +198,13 @@ package enum ElectionLimits {
   /// In how many of its intervals a member's word of a holder that it hears grows old: twice as many as it needs to tell all.
   package static let hearsayIntervals: Int64 = 32
   /// How long a holder defends its VIP against a rival that has claimed it while hearing nobody. This outlasts a firewall's reload,
-  /// and the time that the rival needs to notice a silent link. Afterwards, a holder that no member hears yields.
+  /// and the time that the rival needs to notice a silent link. Afterwards, a holder that no member hears yields,
+  /// unless it beats the rival.
   package static let deafRivalGrace: TimeSpan = .seconds(5)
   /// The time between a holder's announcements during `deafRivalGrace`. It is shorter than TCP's first retransmission timeout.
   package static let defenceInterval: TimeSpan = .milliseconds(50)
+  /// The time between its later announcements. Switches with ARP inspection allow 15 packets a second.
+  package static let lastingDefenceInterval: TimeSpan = .milliseconds(500)
   /// Such a holder also responds to each announcement of its rival. It waits this long, so that its own packets come last.
   package static let defenceDelay: TimeSpan = .milliseconds(1)
   /// The longest that the word of somebody who does not hear this node counts.

@@ -5,11 +5,16 @@ package import Membership
 package import Primitives
 
 extension VIPClaim {
-  /// The best of the members that are alive and said that they hold it.
-  package static func holder(_ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable)
+  /// The best of the members that are alive and said that they hold it. See `OwnStanding.displaced`.
+  package static func holder(
+    _ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable,
+    without displaced: UInt64 = 0
+  )
     -> MemberIndex?
   {
-    best(vip, members, candidacies) { member in candidacies[vip, member].position == .holder }
+    best(vip, members, candidacies) { member in
+      candidacies[vip, member].position == .holder && displaced >> member.value & 1 == 0
+    }
   }
 
   /// Some member that is heard here lately said that it hears a holder of whom this node knows nothing newer.
@@ -49,10 +54,12 @@ extension VIPClaim {
 
   /// As `holder`, among those whom this node hears itself: what a third party's old word says is no reason to yield.
   static func bestRival(
-    _ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable, _ now: Instant
+    _ vip: VIPIndex, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable, _ now: Instant,
+    without displaced: UInt64
   ) -> MemberIndex? {
     best(vip, members, candidacies) { member in
       candidacies[vip, member].position == .holder && members.isHeardDirectly(member, now: now)
+        && displaced >> member.value & 1 == 0
     }
   }
 

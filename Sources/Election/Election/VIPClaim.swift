@@ -25,6 +25,8 @@ package struct OwnStanding: Sendable {
   package var addresses: UInt32
   /// See `CheckResults.advisory`.
   package var advisory: Checks = Checks()
+  /// One bit for each member that claims the VIP, hears nobody, and fails a check that this node passes. Its claim does not count.
+  package var displaced: UInt64 = 0
 
   package init(
     holding: Bool, ineligible: Ineligibility?, failback: FailbackRule, gainedAt: Instant, gainedByMove: Bool,
@@ -82,6 +84,8 @@ package struct VIPClaim: Sendable {
   private var deferredAt = Instant(nanoseconds: 0)
   /// Since when a rival has been heard while this node holds.
   package private(set) var contestedSince: Instant?
+  /// Since when this standby has seen a holder without contact.
+  private var holderDeafSince: Instant?
   private var defendsAt: Instant = Instant(nanoseconds: .min)
   package private(set) var wakeAt = Instant.distantFuture
 
@@ -149,7 +153,8 @@ package struct VIPClaim: Sendable {
     vacantSince = nil
     unservedSince = nil
     reservedFor = nil
-    if let rival = Self.bestRival(vip, members, candidacies, now) {
+    holderDeafSince = nil
+    if let rival = Self.bestRival(vip, members, candidacies, now, without: own.displaced) {
       let since = contestedSince ?? now
       contestedSince = since
       // The claim is old, or the rival's configuration does not ask for leases: then one of the two must give way after all.
@@ -163,17 +168,16 @@ package struct VIPClaim: Sendable {
         return .yield(.yielded(rival))
       }
       // A deaf rival and a mute holder look alike, but the announcements of a mute holder reach nobody.
-      // A holder that some member hears outlasts the rival's second burst.
-      let grace: TimeSpan = ElectionLimits.deafRivalGrace * (members.isUnacknowledged(now: now) ? 1 : 2)
-      if now < since + grace,
-        candidacies[vip, members.selfIndex].hasBetterContact(than: candidacies[vip, rival]) == true
+      // A holder that some member hears goes on, and keeps its first pace until after the rival's second burst.
+      let isHeard: Bool = !members.isUnacknowledged(now: now)
+      let isEarly: Bool = now < since + ElectionLimits.deafRivalGrace * (isHeard ? 2 : 1)
+      if isEarly || isHeard, candidacies[vip, members.selfIndex].hasBetterContact(than: candidacies[vip, rival]) == true
       {
-        let isDue: Bool = now >= defendsAt
-        if isDue { defendsAt = now + ElectionLimits.defenceInterval }
+        let decision: Decision = defence(isEarly: isEarly, now: now)
         wakeAt = defendsAt
-        return isDue ? .defend : .nothing
+        return decision
       }
-      if members.isUnacknowledged(now: now) {
+      if !isHeard {
         if now >= since + members.detection { return .yield(.yieldedUnheard(rival)) }
         wakeAt = since + members.detection
       } else {
@@ -181,11 +185,38 @@ package struct VIPClaim: Sendable {
       }
       return .nothing
     }
+    if own.displaced != 0 { return defendForGood(vip, own, members, candidacies, now) }
     if contestedSince != nil {
       contestedSince = nil
       wakeAt = now
       return .announceAgain
     }
+    return decideWithoutRival(vip, own, members, candidacies, now)
+  }
+
+  /// A displaced member never learns of this holder, so it goes on responding to the clients' ARP requests.
+  private mutating func defendForGood(
+    _ vip: VIPIndex, _ own: OwnStanding, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable,
+    _ now: Instant
+  ) -> Decision {
+    let since: Instant = contestedSince ?? now
+    contestedSince = since
+    var decision: Decision = decideWithoutRival(vip, own, members, candidacies, now)
+    if decision == .nothing { decision = defence(isEarly: now < since + ElectionLimits.deafRivalGrace, now: now) }
+    if defendsAt > now { wakeAt = min(wakeAt, defendsAt) }
+    return decision
+  }
+
+  private mutating func defence(isEarly: Bool, now: Instant) -> Decision {
+    guard now >= defendsAt else { return .nothing }
+    defendsAt = now + (isEarly ? ElectionLimits.defenceInterval : ElectionLimits.lastingDefenceInterval)
+    return .defend
+  }
+
+  private mutating func decideWithoutRival(
+    _ vip: VIPIndex, _ own: OwnStanding, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable,
+    _ now: Instant
+  ) -> Decision {
     if let reason = own.ineligible {
       // A holder that goes on serving does not leave its clients to a node with other addresses.
       let addresses = reason.leavesClientsServed ? own.addresses : 0
@@ -252,15 +283,23 @@ package struct VIPClaim: Sendable {
     _ now: Instant
   ) -> Decision {
     contestedSince = nil
-    if let holder = Self.holder(vip, members, candidacies), !Self.isOutdated(holder, own, members, now) {
+    let hasDeafHolder: Bool = Self.best(vip, members, candidacies) { candidacies[vip, $0].mayBeDeaf } != nil
+    holderDeafSince = hasDeafHolder ? holderDeafSince ?? now : nil
+    // The holder's firewall may only be reloading.
+    let displaced: UInt64 = now >= (holderDeafSince ?? now) + ElectionLimits.deafRivalGrace ? own.displaced : 0
+    if let holder = Self.holder(vip, members, candidacies, without: displaced),
+      !Self.isOutdated(holder, own, members, now)
+    {
       vacantSince = nil
       unservedSince = nil
       // A second holder that is about to yield changes nothing of what the first has planned. Nor does the successor's claim,
       // which may be older than the plan.
       if isPromised(now: now) { wakeAt = reservedUntil } else { reservedFor = nil }
+      // The grace ends, and the holder's last echo expires, without any news.
+      if hasDeafHolder { wakeAt = min(wakeAt, now + members.detection) }
       return .nothing
     }
-    vacate(cause: .vacant, now: now)
+    vacate(cause: displaced == 0 ? .vacant : .holderDeaf(MemberIndex(displaced.trailingZeroBitCount)), now: now)
     let isLastResort = own.ineligible == .requirementsUnmet(strict: false)
     guard own.ineligible == nil || isLastResort, let since = vacantSince else {
       unservedSince = nil

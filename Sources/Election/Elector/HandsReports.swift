@@ -176,7 +176,7 @@ extension Hands {
 extension TransitionCause {
   fileprivate var isFailover: Bool {
     switch self {
-    case .holderDead, .holderResigned, .holderReleased, .becameIneligible: true
+    case .holderDead, .holderDeaf, .holderResigned, .holderReleased, .becameIneligible: true
     default: false
     }
   }

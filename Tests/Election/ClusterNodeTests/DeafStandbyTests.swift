@@ -81,6 +81,43 @@ private let web: VIPIndex = VIPIndex(0)
     #expect(bench.holders() == [0])
   }
 
+  @Test(arguments: [0, 6] as [Int64])
+  func `serves beside a deaf standby that reports a fault, also a late one`(delay: Int64) {
+    var bench: Bench = cluster(count: 2)
+    bench.command(1, .checks(web, CheckResults(good: .ports)))
+    bench.cut = [[1, 0]]
+    bench.run(.seconds(delay) + .milliseconds(500))
+    bench.command(0, .checks(web, CheckResults(bad: .ports)))
+    bench.run(ElectionLimits.deafRivalGrace * 3)
+    #expect(bench.holders() == [0, 1] && lastAnnouncer(bench) == 1)
+    bench.cut = []
+    bench.run(.milliseconds(100))
+    #expect(bench.holders() == [1] && lastAnnouncer(bench) == 1)
+  }
+
+  @Test(arguments: [2, 7] as [Int64]) func `replaces a deaf member with a fault only after a firewall's reload`(
+    seconds: Int64
+  ) {
+    var bench: Bench = cluster(count: 2)
+    bench.command(0, .checks(web, CheckResults(good: .ports)))
+    var closed: CheckResults = CheckResults(bad: .ports)
+    closed.advisory = .ports
+    bench.command(1, .checks(web, closed))
+    bench.cut = [[0, 1]]
+    bench.run(.seconds(seconds))
+    bench.cut = []
+    bench.run(.milliseconds(100))
+    #expect(bench.holders() == [seconds == 2 ? 1 : 0])
+  }
+
+  @Test func `yields to a deaf standby whose fault it has too`() {
+    var bench: Bench = cluster(count: 2)
+    for node in 0..<2 { bench.command(node, .checks(web, CheckResults(bad: .ports))) }
+    bench.cut = [[1, 0]]
+    bench.run(ElectionLimits.deafRivalGrace + .milliseconds(200))
+    #expect(bench.holders() == [0])
+  }
+
   @Test func `keeps the VIP for as long as a third member hears it`() {
     var bench: Bench = cluster(count: 3)
     bench.cut = [[1, 0], [2, 0]]
