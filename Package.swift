@@ -153,6 +153,8 @@ let targets: [[Target]] = [
       module("Quorum", ["Primitives"], inlined: true, optimized: .always),
       module("Reporting", ["ClusterNode", "Control", "Election", "Membership", "Primitives"]),
       module("Succession", ["Control", "Fitness", "Primitives"]),
+      module("Handshakes", ["Primitives"]),
+      module("Grading", ["Control", "Findings", "Fitness", "Handshakes", "Primitives"], optimized: .always),
       module(
         "Elector",
         [
@@ -163,6 +165,7 @@ let targets: [[Target]] = [
       tests("MembershipTests", ["Membership", "Primitives"]),
       tests("ElectionTests", ["Election", "Membership", "Primitives"]),
       tests("ClusterNodeTests", ["ClusterNode", "Wire", "Membership", "Election", "Quorum", "Primitives"]),
+      tests("GradingTests", ["Control", "Findings", "Fitness", "Grading", "Handshakes", "Primitives"]),
       tests("FitnessTests", ["Fitness", "Primitives"]),
       tests("QuorumTests", ["Quorum", "Primitives"]),
       tests(
@@ -221,6 +224,7 @@ let targets: [[Target]] = [
           .product(name: "Yams", package: "Yams"),
         ]),
       module("Control", ["Primitives", "Quorum"], optimized: .forSize),
+      module("Findings", ["Control", "Primitives"], optimized: .always),
       module("APIModel", ["Primitives", "Control"]),
       tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
       tests("IntentsTests", ["Intents", "Primitives"]),
@@ -235,8 +239,9 @@ let targets: [[Target]] = [
       module(
         "AgentKit",
         [
-          "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings",
-          "Succession", "TLS", "Drains",
+          "Drains", "APIModel", "Control", "Cryptography", "Findings", "Fitness", "Intents", "Kernel", "Primitives",
+          "Quorum",
+          "Settings", "Succession", "TLS",
           .product(name: "Logging", package: "swift-log"),
         ]),
       module(
@@ -252,7 +257,7 @@ let targets: [[Target]] = [
         "Agent",
         [
           "API", "APIModel", "AgentKit", "Control", "Cryptography", "FirewallRules", "Fitness", "Gate", "Intents",
-          "Drains", "Health", "Kernel", "Probes", "TLS", "WebAPI",
+          "Drains", "Grading", "Handshakes", "Health", "Kernel", "Probes", "TLS", "WebAPI",
           "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -262,7 +267,7 @@ let targets: [[Target]] = [
         "AgentTests",
         [
           "API", "APIModel", "Agent", "AgentKit", "Control", "Cryptography", "FirewallRules", "Intents", "Kernel",
-          "Drains", "Primitives",
+          "Drains", "Grading", "Primitives",
           "Quorum", "Settings", "Succession", "TLS", .product(name: "Logging", package: "swift-log"),
         ]),
     ]),
@@ -369,18 +374,6 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Cloud", "CloudClient", "Control", "Intents", "Kernel", "Primitives", "Settings",
           .product(name: "Logging", package: "swift-log"),
-          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ], optimized: .never),
-    ]),
-  layer(
-    "Features/Paths",
-    [
-      module("Paths", ["Primitives"]),
-      tests("PathsTests", ["Fitness", "Paths", "Primitives"]),
-      module(
-        "PathsFeature",
-        [
-          "APIModel", "AgentKit", "Control", "Fitness", "Kernel", "Paths", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ], optimized: .never),
     ]),
@@ -492,9 +485,10 @@ let targets: [[Target]] = [
       module(
         "Simulator",
         [
-          "Primitives", "Intents", "Drains", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode",
+          "Drains", "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode",
           "Services",
-          "Alerts", "Sites", "Apply", "Cloud", "Fitness", "Control", "Reporting", "Succession",
+          "Alerts", "Sites", "Apply", "Cloud", "Fitness", "Control", "Reporting", "Succession", "Findings", "Grading",
+          "Handshakes",
         ], optimized: .always),
       program(
         "afloat",
@@ -511,7 +505,6 @@ let targets: [[Target]] = [
           "CloudFeature",
           "BGPFeature",
           "DirectFeature",
-          "PathsFeature",
           "HAProxyFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ] + indirectProducts),
@@ -525,7 +518,8 @@ let targets: [[Target]] = [
         [
           "AgentKit", "BGP", "CCurl", "Cache", "Cloud", "CloudClient", "Compression", "Control", "DNS", "DNSClient",
           "HTTP1", "Health",
-          "HTTP2", "Intents", "Migration", "Paths", "Primitives", "ProxyProtocol", "Routing", "RuntimeAPI", "Sites",
+          "HTTP2", "Intents", "Migration", "Handshakes", "Primitives", "ProxyProtocol", "Routing", "RuntimeAPI",
+          "Sites",
           "TLS",
           "Templates", "WebAPI", "Wire", "Zone", "ZoneFeature",
         ], wrapping: ["open", "close", "perform", "reports_connection", "date"].map { "afloat_curl_\($0)" }),

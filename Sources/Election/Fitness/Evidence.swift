@@ -8,11 +8,11 @@ package enum Evidence: CaseIterable, Sendable {
   case smallLoss
   /// Every member's rules drop the clients that were served before.
   case shutOutClients
-  /// The VIP has never served the like of these failing clients.
+  /// The VIP has never served the like of these failing clients. Their hint is a sure drop, while no other port has clients.
   case failingStrangers
   /// The member's rules surely drop a port that clients use.
   case droppedPort
-  /// The same for UDP or a direct listener, where no handshake could confirm it.
+  /// The same for a direct listener, or for a UDP port at which datagrams arrive, where no handshake could confirm it.
   case droppedUnwatchedPort
   case droppedUnusedPort
   case failedProbe
@@ -47,7 +47,8 @@ package enum Evidence: CaseIterable, Sendable {
     case .shutOutClients: Authority(acts: false, status: .degraded)
     case .droppedPort: Authority(acts: !situation.isHolder, status: .degraded)
     case .droppedUnwatchedPort: Authority(acts: true, status: .degraded)
-    case .failingStrangers, .droppedUnusedPort, .failedProbe: Authority(acts: false, status: .warning)
+    case .failingStrangers: Authority(acts: situation.hasHint, status: .warning)
+    case .droppedUnusedPort, .failedProbe: Authority(acts: false, status: .warning)
     }
   }
 }

@@ -9,14 +9,12 @@ internal import CertificatesFeature
 internal import CloudFeature
 internal import DirectFeature
 internal import HAProxyFeature
-internal import PathsFeature
 internal import ServicesFeature
 internal import SitesFeature
 internal import SteeringFeature
 internal import ZoneFeature
 
 let features: [any Feature.Type] = [
-  PathsFeature.self,
   CloudFeature.self,
   BGPFeature.self,
   SteeringFeature.self,

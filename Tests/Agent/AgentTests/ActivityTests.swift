@@ -5,6 +5,7 @@ import APIModel
 import Agent
 import AgentKit
 import Control
+import Grading
 import Primitives
 import Succession
 import Testing

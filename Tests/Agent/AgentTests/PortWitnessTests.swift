@@ -4,6 +4,7 @@ import Agent
 import AgentKit
 import Control
 import FirewallRules
+import Grading
 import Primitives
 import Testing
 

@@ -6,6 +6,7 @@ import Agent
 import AgentKit
 import Control
 import Foundation
+import Grading
 import Kernel
 import Primitives
 import Testing
@@ -36,9 +37,9 @@ private func result(_ tally: inout RiseAndFall, _ good: Bool) -> String { tally.
     main.addresses = [AddressPrefix("192.0.2.100/24")!]
     var grader = BindGrader()
     return steps.map { bound, isHeld, second in
-      grader.binds = [TransportPort(80): [IPAddress(bound)!]]
+      let binds: BindGrader.Binds = [TransportPort(80): [IPAddress(bound)!]]
       let now = Instant(nanoseconds: second * 1_000_000_000)
-      return grader.grade([main], held: isHeld ? ["main"] : [], now: now)["main"].map {
+      return grader.grade([main], binds: binds, held: isHeld ? ["main"] : [], now: now)["main"].map {
         $0.faults[.listeners] ?? "good"
       }
         ?? "unknown"

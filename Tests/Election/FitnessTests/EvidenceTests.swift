@@ -16,8 +16,8 @@ struct EvidenceTests {
 
   @Test(arguments: [
     (false, false, [Evidence.loss, .droppedUnwatchedPort]), (false, true, [.droppedUnwatchedPort]),
-    (true, false, [.loss, .smallLoss, .droppedUnwatchedPort]),
-    (true, true, [.loss, .smallLoss, .droppedUnwatchedPort]),
+    (true, false, [.loss, .smallLoss, .failingStrangers, .droppedUnwatchedPort]),
+    (true, true, [.loss, .smallLoss, .failingStrangers, .droppedUnwatchedPort]),
   ])
   func `a holder hands over only on proof`(hasHint: Bool, isCostly: Bool, expected: [Evidence]) {
     let situation = Evidence.Situation(isHolder: true, hasHint: hasHint, isCostly: isCostly)

@@ -2,7 +2,7 @@
 // limit, a source address and an ICMPv6 message. The same bytes are also read as the response to a direct server's probe, and as a
 // client's TCP segment.
 
-internal import Paths
+internal import Handshakes
 internal import Primitives
 internal import Wire
 

@@ -13,7 +13,9 @@ import Testing
     "Wire": ["Primitives"],
     "Membership": ["Primitives"],
     "Fitness": ["Primitives"],
-    "Paths": ["Primitives"],
+    "Findings": ["Control", "Primitives"],
+    "Handshakes": ["Primitives"],
+    "Grading": ["Control", "Findings", "Fitness", "Handshakes", "Primitives"],
     "Election": ["Primitives", "Membership", "Fitness"],
     "ClusterNode": ["Primitives", "Fitness", "Wire", "Membership", "Election", "Quorum"],
     "Quorum": ["Primitives"],
@@ -52,9 +54,9 @@ import Testing
     ],
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
-      "Primitives", "Intents", "Drains", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+      "Drains", "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
       "Alerts",
-      "Sites", "Apply", "Cloud", "Fitness", "Control", "Reporting", "Succession",
+      "Sites", "Apply", "Cloud", "Fitness", "Control", "Reporting", "Succession", "Findings", "Grading", "Handshakes",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Neighbours": ["Kernel", "Primitives", "Wire"],
@@ -80,11 +82,11 @@ import Testing
     "APIModel": ["Primitives", "Control"],
     "AgentKit": [
       "APIModel", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Quorum", "Settings", "TLS",
-      "Drains", "Succession",
+      "Drains", "Succession", "Findings",
     ],
     "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
     "Agent": agentKit.union([
-      "API", "Cryptography", "Drains", "FirewallRules", "Fitness", "Gate", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire", "WebAPI",
+      "API", "Cryptography", "Drains", "FirewallRules", "Fitness", "Gate", "Grading", "Handshakes", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire", "WebAPI",
     ]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
     "ZoneFeature": agentKit.union(["Zone", "Drains", "Fitness", "Intents", "Cryptography", "TLS"]),
@@ -95,7 +97,6 @@ import Testing
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
     "SteeringFeature": agentKit.union(["Fitness", "Intents"]),
     "DirectFeature": agentKit.union(["Direct", "Fitness", "Gate", "Wire"]),
-    "PathsFeature": agentKit.union(["Fitness", "Paths", "Wire"]),
     "ApplyFeature": agentKit.union([
       "Apply", "Drains", "Intents", "Cryptography", "Neighbours", "TLS", "DebianPostgreSQL",
     ]),
@@ -118,7 +119,7 @@ import Testing
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
       "AlertsFeature", "AdoptionFeature", "ApplyFeature", "CloudFeature", "BGPFeature", "SteeringFeature",
-      "DirectFeature", "PathsFeature", "HAProxyFeature",
+      "DirectFeature", "HAProxyFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
@@ -128,7 +129,8 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Drains", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Paths", "Cache", "RuntimeAPI", "Reporting",
+    "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Findings", "Grading", "Handshakes", "Cache",
+    "RuntimeAPI", "Reporting",
     "Succession",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.

@@ -1,8 +1,7 @@
 """Failing clients prove that a member's port is blocked. The host's rules and the peers' probes are only hints."""
 
+import socket
 import time
-
-import pytest
 
 from lab import wait_until
 from lab.zone import ask, refused, succeeded
@@ -94,13 +93,20 @@ def test_a_filter_in_the_switch_only_warns_while_no_client_is_seen_to_fail(stage
     assert cluster.holders() == [holder]
 
 
-@pytest.mark.slow
-def test_a_holder_keeps_the_vip_while_clients_pass_a_filter_that_stops_the_probes(stage):
-    cluster, holder, standby = pair(stage)
-    time.sleep(5)
-    cluster.lan._nft(f"add rule bridge lab pass iifname {standby.name} oifname {holder.name} tcp dport 80 drop")
-    for _ in range(45):
-        cluster.lan.client.run("curl", "-sf", "--noproxy", "*", f"http://{cluster.vip}/")
-        time.sleep(1)
-        assert "node_cannot_serve" not in codes(holder)
-    assert cluster.holders() == [holder]
+def test_a_dropped_udp_port_moves_the_vip_only_once_clients_send_datagrams_there(stage):
+    cluster = stage.cluster(nodes=2, heartbeat="200ms", vip_options={"requires": "[{port: 69/udp}]"}, start=False)
+    first, second, client = (host.socket(socket.SOCK_DGRAM) for host in (*cluster.lan.nodes, cluster.lan.client))
+    with first, second, client:
+        for program in (first, second):
+            program.bind(("", 69))
+        holder = cluster.start().wait_for_holder()
+        (standby,) = (agent for agent in cluster.agents if agent is not holder)
+        add_rule(holder, "udp dport 69 drop")
+
+        def sends(port):
+            client.sendto(b"?", (cluster.vip, port))
+            return standby.holder() == standby.name
+
+        wait_until(lambda: sends(70) or "probe_failing" in codes(holder), 30, "the warning", every=0.3)
+        assert cluster.holders() == [holder]
+        wait_until(lambda: sends(69), 30, "the move", every=0.3)

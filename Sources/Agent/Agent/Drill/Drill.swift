@@ -4,6 +4,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Grading
 internal import Intents
 internal import Kernel
 internal import Primitives

@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Fitness
+internal import Grading
 internal import Primitives
 
 actor DrillController: AgentPart, ClusterReading {

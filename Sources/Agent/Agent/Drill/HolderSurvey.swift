@@ -3,6 +3,7 @@
 internal import AgentKit
 internal import Control
 internal import Dispatch
+internal import Grading
 internal import Kernel
 internal import Primitives
 

@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Grading
 internal import Kernel
 internal import Primitives
 

@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Grading
 internal import Kernel
 internal import Primitives
 
@@ -16,19 +17,6 @@ extension NetworkMonitor {
   }
 
   func beginHookTrial(of name: String) {
-    for vip in plan.cluster.vips.moving(with: name) { hookedPorts.beginTrial(of: vip.name, now: Clock.monotonic) }
-  }
-}
-
-extension [VIPConfiguration] {
-  /// The names of the VIPs whose move runs a hook. In a group, one VIP's hook may open the ports of all.
-  var hooked: Set<String> {
-    let groups: Set<String> = Set(filter { $0.onChange != nil }.compactMap(\.group))
-    return Set(filter { $0.onChange != nil || $0.group.map(groups.contains) == true }.map(\.name))
-  }
-
-  func moving(with name: String) -> [VIPConfiguration] {
-    let group: String? = first { $0.name == name }?.group
-    return filter { $0.name == name || group != nil && $0.group == group }
+    checks.withState { $0.beginHookTrial(of: name, now: Clock.monotonic) }
   }
 }

@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Grading
 internal import Kernel
 internal import Primitives
 
@@ -26,21 +27,11 @@ struct ClockGrader: Sendable {
     var all: [String: CheckFacts] = plan.cluster.vips.reduce(into: [:]) { $0[$1.name] = facts }
     if Clock.monotonic - startedAt < Self.checkTime, plan.paths == .act, plan.cluster.members.count > 1 {
       let elector: ElectorStatus? = cluster.controls.view.elector
-      for vip in plan.cluster.vips where vip.failback != .never && awaitsChecks(of: vip.name, plan.node, elector) {
+      for vip in plan.cluster.vips
+      where vip.failback != .never && MemberChecks.arePending(for: vip.name, on: plan.node, elector) {
         all[vip.name]?.faults[.clockPending] = "it has just started, and some of its checks have no result yet"
       }
     }
     if exchange(&told, with: all) != all { cluster.controls.setFacts(all, from: .clock) }
-  }
-
-  /// A fault shows only once it has lasted. Until then, its check is unknown here, although the holder passes it.
-  private func awaitsChecks(of vip: String, _ node: NodeName, _ elector: ElectorStatus?) -> Bool {
-    guard let elector, let status: VIPStatus = elector.vips.first(where: { $0.name == vip }),
-      let holder: NodeName = status.holder
-    else { return true }
-    let grades: [(member: NodeName, grades: Grades)] = elector.grades(for: status)
-    let passed: Checks = grades.first { $0.member == holder }?.grades.good ?? []
-    let own: Grades = grades.first { $0.member == node }?.grades ?? Grades()
-    return !passed.intersection(Checks.paths.union(.ports).union(.pools)).isSubset(of: own.good.union(own.bad))
   }
 }

@@ -22,12 +22,13 @@ package struct ClusterParts: Sendable {
     self.cluster = cluster
     let handovers = HandoverRisks(view: view, features: features)
     drains = DrainController(view, services: services, tracker: tracker, parts: features + [handovers])
-    monitor = NetworkMonitor(cluster, files: features.compactMap { $0 as? any FileWatching }, isFallback: isFallback)
+    let checks: SharedChecks = SharedChecks(cluster)
+    monitor = NetworkMonitor(checks, files: features.compactMap { $0 as? any FileWatching }, isFallback: isFallback)
     let core: [any AgentPart] = [
       cluster.overrides, voters, monitor,
       PeerRequests(cluster: cluster, events: events, flows: features.first(offering: (any FlowCounting).self)),
       ConditionRelay(cluster), MoveRecorder(cluster),
-      handovers,
+      handovers, PathCollector(checks), ClientCollector(checks),
     ]
     // A report that names a drain promises that every feature has heard of it, so the tracker comes last.
     let stepping = core + features + [drains, tracker]

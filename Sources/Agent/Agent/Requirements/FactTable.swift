@@ -28,12 +28,7 @@ struct FactTable: Sendable {
   /// Nil if the elector has this result already.
   mutating func change(of vip: String, requirements: CheckResults) -> VIPChecks? {
     var results: CheckResults = requirements
-    for facts in facts(of: vip) {
-      results.bad.formUnion(Checks(facts.faults.keys))
-      results.good.formUnion(facts.good)
-      results.advisory.formUnion(facts.advisory)
-      results.isLinkSilent = results.isLinkSilent || facts.isLinkSilent
-    }
+    for facts in facts(of: vip) { results.add(facts) }
     results.good.subtract(results.bad)
     let cause: String = faults(of: vip).map { "\($0.requirement): \($0.cause)" }.joined(separator: "; ")
     let checks: VIPChecks = VIPChecks(vip: vip, results: results, cause: cause)

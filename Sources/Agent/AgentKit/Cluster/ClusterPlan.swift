@@ -17,6 +17,8 @@ package struct ClusterPlan: Equatable, Sendable {
   package var drainShares: [String: DrainShare] = [:]
   package var zonePort = ZoneTerms.usualPort
   package var paths: PathsMode = .act
+  package var cloud: CloudConfiguration?
+  package var directBinds: [DirectListener.Bind] = []
 
   /// The file's listeners while another proxy still serves on their ports, during an adoption.
   var waitingListeners: [ListenerConfiguration] = []
@@ -46,6 +48,7 @@ package struct ClusterPlan: Equatable, Sendable {
     if plan.balancer == nil { waitingListeners = configuration.listeners }
     stopTimeout = plan.drainOnStop
     paths = configuration.cluster?.paths ?? .act
+    (cloud, directBinds) = (configuration.cloud, configuration.directListeners.flatMap(\.bind))
     drainShares = configuration.cluster?.drainShares ?? [:]
     zonePort = configuration.cluster?.zonePort ?? ZoneTerms.usualPort
   }
