@@ -45,6 +45,9 @@ struct Main {
       case _ where arguments.contains("--cloud"): argument == "--cloud" || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--steering"): steeringFault != nil
       case _ where arguments.contains("--steering"): argument == "--steering" || !argument.hasPrefix("-")
+      case "--plant" where arguments.contains("--checks"): plant.flatMap(ChecksFault.init) != nil
+      case _ where arguments.contains("--checks"):
+        ["--checks", "--stories"].contains(argument) || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--fitness"): fitnessFault != nil
       case _ where arguments.contains("--fitness"): argument == "--fitness" || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--placement"): placementFault != nil
@@ -78,6 +81,11 @@ struct Main {
     if arguments.contains("--apply") { return search(ApplyHistories(fault: applyFault), seeds, from: first) }
     if arguments.contains("--cloud") { return search(PlainWorld.cloud(fault: plant), seeds, from: first) }
     if arguments.contains("--steering") { return search(PlainWorld.steering(fault: steeringFault), seeds, from: first) }
+    if arguments.contains("--checks") {
+      let world = ChecksHistories(
+        fault: plant.flatMap(ChecksFault.init), printsStories: arguments.contains("--stories"))
+      return search(world, seeds, from: first)
+    }
     if arguments.contains("--fitness") { return search(PlainWorld.fitness(fault: fitnessFault), seeds, from: first) }
     if arguments.contains("--placement") { return search(PlacementWorld(fault: placementFault), seeds, from: first) }
     if arguments.contains("--writers") { return search(PlainWorld.writers(fault: writerFault), seeds, from: first) }
@@ -101,6 +109,7 @@ struct Main {
              afloat-sim --alerts [--seeds N] [--seed FIRST]
              afloat-sim --drains [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --sites|--apply|--cloud|--steering|--fitness|--placement|--writers [--seeds N] [--seed FIRST] [--plant FAULT]
+             afloat-sim --checks [--stories] [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --firewall
         --seeds      histories to run: 100, or 1 with --seed
         --seed       the first of them: 1
@@ -117,6 +126,8 @@ struct Main {
         --apply      one configuration for all members, instead of the election
         --cloud      the calls that move VIPs in a cloud, alone and with the election
         --steering   connections that members pass to each other, with the election
+        --checks     the members' checks among firewalls and clients, with the election
+        --stories    prints each of those histories and its outcome as JSON
         --fitness    partial faults and the comparison of members, with the election
         --placement  the published successors and reasons, and the wait before a stop, with the election
         --writers    the one writer of a pool, instead of the election
@@ -130,6 +141,7 @@ struct Main {
     print("faults of sites: \(SiteSimulation.faults.joined(separator: ", "))")
     print("faults of apply: \(ApplyFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of clouds: \(PlainWorld.cloudFaults.joined(separator: ", "))")
+    print("faults of checks: \(ChecksFault.allCases.map(\.description).joined(separator: ", "))")
     print("faults of fitness: \(FitnessFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of placement: \(PlacementFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of writers: \(WriterNode.Fault.allCases.map(\.rawValue).joined(separator: ", "))")

@@ -98,6 +98,22 @@ struct ApplyHistories: World {
   func summary(after seconds: Double) -> [String] { totals.sorted { $0.key < $1.key }.map(line) }
 }
 
+/// The members' checks, as their clients judge them.
+struct ChecksHistories: World {
+  let fault: ChecksFault?
+  let printsStories: Bool
+  var totals: [String: Int] = [:]
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    let outcome: ChecksSimulation.Outcome = ChecksSimulation.run(seed: seed, fault: fault)
+    for name in outcome.counted.union(["seeds"]) { totals[name, default: 0] += 1 }
+    if printsStories { print(outcome.story) }
+    return (outcome.violation, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] { totals.sorted { $0.key < $1.key }.map(line) }
+}
+
 /// The placement that members publish, and their wait before a stop.
 struct PlacementWorld: World {
   let fault: PlacementFault?
