@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Replays histories of `afloat-sim --checks` with the real programs, and compares the outcomes. So the simulated world is known to be
-true. A history takes about a minute. Those with a quiet hour are skipped."""
+true. A history takes over a minute. Those with a quiet hour are skipped."""
 
 import argparse
 import contextlib
@@ -29,7 +29,7 @@ CLIENTS = [f"203.0.113.{number}" for number in range(1, 6)]
 SCANNERS = [f"203.0.113.{number}" for number in range(201, 204)]
 SOURCES = {"all": "", "clients": "203.0.113.0/24", "firstClient": CLIENTS[0], "members": "192.0.2.0/24"}
 # The simulator's times, with a margin for a loaded machine.
-HEALTHY_SECONDS, OUTAGE_DELAY, DEADLINE = 15, 12, 35
+HEALTHY_SECONDS, OUTAGE_DELAY, MARGIN = 15, 12, 10
 
 
 def stories(first: int, count: int) -> list[Story]:
@@ -116,6 +116,8 @@ class Replay:
         match = f"ip {side[0]} {SOURCES[source]} " * bool(SOURCES[source]) + f"{protocol} {side[1]} {number}"
         if place == "outside":
             self.drop(self.lan.switch, "bridge", "forward", f'oifname {{ "{host.name}", "{host.name}-b" }} {match}')
+        elif place == "opaque":
+            self.drop(host.namespace, "inet", "input", f"{match} meta length > 20")
         else:
             self.drop(host.namespace, "inet", place, match)
 
@@ -175,7 +177,7 @@ class Replay:
             self.repeat(partial(self.visit, "udp", CLIENTS[-1]), 0.5)
         time.sleep(HEALTHY_SECONDS)
         self.strike()
-        time.sleep(DEADLINE)
+        time.sleep(self.story["seconds"] + MARGIN)
         return self.outcome()
 
 

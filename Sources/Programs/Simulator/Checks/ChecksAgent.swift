@@ -130,7 +130,11 @@ struct ChecksAgent {
         (survey.drops[target], survey.droppingRules[target]) = (true, "drop")
       } else {
         survey.admitted.insert(target)
-        if read.drops(at: .input, port, from: .member, on: host) { survey.unsurePorts.insert(target.port.number) }
+        if read.hasOpaqueRule(port, on: host) {
+          survey.unknown.insert(target)
+        } else if read.drops(at: .input, port, from: .member, on: host) {
+          survey.unsurePorts.insert(target.port.number)
+        }
       }
       survey.droppedClients.formUnion(
         question.clients.filter {

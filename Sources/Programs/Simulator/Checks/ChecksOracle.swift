@@ -1,7 +1,7 @@
 // Judges a history by the world's truth and by its clients. It knows the table of evidence from the manual, and no code of the checks.
 //
-// STAY   a VIP leaves a holder that serves its clients only on lost heartbeats. It never leaves for a member whose own rules shut
-//        the clients out, unless no other member is left.
+// STAY   a VIP leaves a holder that serves its clients only on lost heartbeats, and any other holder only if a row acts. It
+//        never leaves for a member whose own rules shut the clients out, unless no other member is left.
 // LEAVE  it leaves a holder that serves none within `deadline`, if another member would serve and a row of the table acts.
 // TOLD   by then the status names clients that fail visibly, and it accuses no healthy member.
 
@@ -9,8 +9,6 @@ internal import Fitness
 internal import Primitives
 
 struct ChecksOracle {
-  /// In seconds.
-  static let deadline: Int = 25
   /// The clients must stay with a member for so many seconds. A deaf standby draws them for a moment, and a silent holder for longer.
   private static let settlingTime: Int = 3
   /// The members know each other's rules after so many seconds.
@@ -20,6 +18,10 @@ struct ChecksOracle {
   private var arrival: (member: Int, seconds: Int)?
   private var failedHolders: Set<Int> = []
   private var doubledSeconds: Int = 0
+  private var hasServed: Bool = false
+
+  /// In seconds. Only the probes show a rule that Afloat cannot evaluate, and they are 20 s apart.
+  static func deadline(of story: ChecksStory) -> Int { story.rules.contains { $0.place == .opaque } ? 40 : 25 }
 
   /// Call once a second. `rulesAge` is the age of the world's rules in seconds.
   mutating func follow(target: Int?, responderCount: Int, rulesAge: Int, _ world: ChecksWorld) -> String? {
@@ -28,6 +30,7 @@ struct ChecksOracle {
       return "STAY: the group has two holders on its second network"
     }
     if let holder, world.fails(holder) { failedHolders.insert(holder) }
+    if let target, rulesAge > 0, !world.failsWeb(target) { hasServed = true }
     guard let target, target != holder else {
       arrival = nil
       return nil
@@ -36,12 +39,23 @@ struct ChecksOracle {
     guard arrival?.seconds == Self.settlingTime, let former: Int = exchange(&holder, with: target) else { return nil }
     let move: String = "STAY: the VIP has left n\(former + 1) for n\(target + 1)"
     if world.outage == nil, !world.fails(former) { return "\(move), although n\(former + 1) serves its clients" }
+    if world.outage == nil, !mayAct(on: former, world) { return "\(move), although no row of the table acts" }
     // After lost heartbeats, only rules against a whole port are known in time.
     let isChoice: Bool =
       world.outage == nil || world.servesAll(former) && world.outage?.member == target && world.outage?.kind != .deaf
       || (0..<world.story.memberCount).contains { world.servesAll($0) && !world.has(.deaf, $0) }
         && rulesAge >= Self.rulesTime + Self.settlingTime
     return isChoice && shutsOut(target, world) ? "\(move), whose own observations show that it cannot serve" : nil
+  }
+
+  private func mayAct(on member: Int, _ world: ChecksWorld) -> Bool {
+    if world.story.datagrams == .used, world.surelyDrops(.udp, on: member) { return true }
+    guard world.story.interlude == .none || hasServed else {
+      return world.story.clientCount > 1 && world.surelyDrops(.web, on: member)
+        || world.story.hasScanners && world.surelyDrops(.helper, on: member)
+    }
+    let hasHint: Bool = world.fate(at: .web, from: .member, on: member) != .served
+    return failsVisibly(member, world) && (world.story.clientCount > 1 || hasHint)
   }
 
   private func shutsOut(_ member: Int, _ world: ChecksWorld) -> Bool {
@@ -75,7 +89,9 @@ struct ChecksOracle {
       return world.datagramFate(on: holder) ?? .unseen == .unseen ? nil : "strangers fail beside a port with clients"
     }
     if failedHolders.count > 1 { return "the clients have failed on two members" }
-    return world.story.clientCount > 1 || isSure ? nil : "one client fails without a hint"
+    // No member probes a VIP on the second network, and a deaf one probes nothing.
+    let isProbed: Bool = world.hasOpaqueRule(.web, on: holder) && !world.story.isGroup && world.outage == nil
+    return world.story.clientCount > 1 || isSure || isProbed ? nil : "one client fails without a hint"
   }
 
   /// Packets of failing clients reach the member, and their failure shows there.

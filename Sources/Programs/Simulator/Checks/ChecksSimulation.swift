@@ -105,7 +105,7 @@ package struct ChecksSimulation: ~Copyable {
       cluster.world.outage = (outage.kind, outage.member)
       if outage.kind == .dropsAll { agents[outage.member].noteNewRules() }
     }
-    pass(seconds: ChecksOracle.deadline)
+    pass(seconds: ChecksOracle.deadline(of: story))
   }
 
   /// Returns the state that a lab must reach too.
@@ -145,7 +145,7 @@ package struct ChecksSimulation: ~Copyable {
         fail("TOLD: n\(agent.host + 1) accuses the healthy \(name)")
       }
     }
-    return "\"holder\": \(holder), \"fails\": \(fails), \"ok\": \(isOK)"
+    return "\"seconds\": \(ChecksOracle.deadline(of: story)), \"holder\": \(holder), \"fails\": \(fails), \"ok\": \(isOK)"
   }
 
   private mutating func repair() {

@@ -8,8 +8,8 @@ struct ChecksStory: Sendable {
 
   /// A filter that drops packets of one member's port.
   struct Rule: Sendable {
-    /// `outside` is a filter in the switch, and `output` drops the replies.
-    enum Place: String, Sendable { case input, output, outside }
+    /// `outside` is a filter in the switch, and `output` drops the replies. `opaque` is an input rule that Afloat cannot evaluate.
+    enum Place: String, Sendable { case input, opaque, output, outside }
     enum Source: String, Sendable { case all, clients, firstClient, members }
 
     var member: Int
@@ -58,9 +58,9 @@ struct ChecksStory: Sendable {
     if hasOutage { outage = (pick(Outage.allCases), pick(Array(0..<count)), pick([true, false])) }
     let ports: [Port] = [.web, .web] + (hasHelper ? [.helper] : []) + (datagrams == .none ? [] : [.udp, .udp])
     for _ in 0..<(hasOutage ? pick([0, 0, 1]) : pick([1, 1, 2])) {
-      var rule: Rule = Rule(
-        member: pick(members), place: pick([.input, .input, .input, .output, .outside]), port: pick(ports),
-        source: pick([.all, .all, .all, .all, .clients, .clients, .firstClient, .members]))
+      let place: Rule.Place = pick([.input, .input, .input, .input, .opaque, .output, .outside])
+      let source: Rule.Source = pick([.all, .all, .all, .all, .clients, .clients, .firstClient, .members])
+      var rule: Rule = Rule(member: pick(members), place: place, port: pick(ports), source: place == .opaque ? .all : source)
       for member in pick([true, false, false, false, false]) ? Array(0..<count) : [rule.member] {
         rule.member = member
         rules.append(rule)
@@ -121,12 +121,16 @@ struct ChecksWorld: Sendable {
       || rules.contains { $0.member == member && $0.place == .input && $0.port == port && $0.source == .all }
   }
 
+  func hasOpaqueRule(_ port: ChecksStory.Port, on member: Int) -> Bool {
+    rules.contains { $0.member == member && $0.place == .opaque && $0.port == port }
+  }
+
   /// Replies to clients leave by the gateway, which is on the first network.
   func fate(at port: ChecksStory.Port, from sender: ChecksStory.Sender, on member: Int) -> Fate {
     if !passesFrames(member, onSecond: story.isGroup) || drops(at: .outside, port, from: sender, on: member) {
       return .unseen
     }
-    if drops(at: .input, port, from: sender, on: member) { return .dropped }
+    if [.input, .opaque].contains(where: { drops(at: $0, port, from: sender, on: member) }) { return .dropped }
     return !passesFrames(member) || drops(at: .output, port, from: sender, on: member) ? .unanswered : .served
   }
 
