@@ -287,7 +287,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
       cluster.nodes[2].isDraining == true
         && cluster.nodes[2].orders.map { "\($0.server) \($0.administration)" } == ["n2 maint", "n3 drain"]
     }
-    #expect(IntentsStore(directory: cluster.folders[2].path).intents.registers.count == 2)
+    await eventually("n3 stored it") { IntentsStore(directory: cluster.folders[2].path).intents.registers.count == 2 }
   }
 
   @Test func `have moves carried out by the holder`() async throws {

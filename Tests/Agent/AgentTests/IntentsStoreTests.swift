@@ -83,10 +83,13 @@ final class TemporaryFolder {
       hang.wait()
       return nil
     }
-    #expect(fault?.contains("has not finished") == true && disk.fault == fault)
+    #expect(fault?.contains("does not finish") == true && disk.fault == fault)
     #expect(await disk.write { nil } == fault)
+    async let patient: String? = disk.write(wait: .long) { nil }
+    try await Task.sleep(for: .milliseconds(50))
     hang.signal()
-    for _ in 0..<1_000 where disk.fault != nil { try await Task.sleep(for: .milliseconds(10)) }
+    let outcome: String? = await patient
+    #expect(outcome == nil)
     #expect(disk.fault == nil)
   }
 }

@@ -93,8 +93,9 @@ def test_a_node_with_a_hung_state_disk_is_drained(stage, tmp_path):
         cluster.give_time_to_settle()
         disk.hang(state)
         drained = other.afloat("drain", one.name, "--until-reboot")
-        assert drained.returncode == 0 and f"applied on {one.name}, but not saved to its disk" in drained.stdout, drained
+        assert drained.returncode == 0 and "recorded on 1 of 2 nodes" in drained.stdout, drained
         assert any("in memory only" in line for line in one.query("status")["warnings"])
+        assert f"applied on {one.name}, but not saved to its disk" in other.afloat("drain", one.name, "--reason", "bad disk").stdout
         disk.work()
         wait_until(lambda: not any("in memory" in line for line in one.query("status")["warnings"]), 15, "no warning")
     finally:

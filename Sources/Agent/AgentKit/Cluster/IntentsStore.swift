@@ -71,10 +71,10 @@ package final class IntentsStore: Sendable {
 
   /// Returns once the document is on the disk, or with the reason why it is not.
   @discardableResult
-  package func save() async -> String? {
+  package func save(wait: DiskQueue.Wait = .brief) async -> String? {
     guard !current.withLock({ $0.isSaved }) else { return nil }
-    return await disk.write { [self] in
-      let intents: Intents = intents
+    return await disk.write(wait: wait) { [self] in
+      guard let intents: Intents = current.withLock({ $0.isSaved ? nil : $0.intents }) else { return nil }
       do throws(SystemError) { try file.write(intents) } catch { return "\(error)" }
       current.withLock { $0.isSaved = $0.intents == intents }
       return nil

@@ -42,16 +42,18 @@ package final class OverrideStore: AgentPart {
   /// For the time before the agent runs. The disk follows.
   package func updateAtStart(_ change: (inout Intents) throws -> Void) throws {
     try store.update(change)
-    Task { [store] in await store.save() }
+    saveSoon()
   }
+
+  private func saveSoon() { Task { [store] in await store.save() } }
 
   /// Changes the document here, and acts on it. It is on the disk on return, unless the disk refuses or hangs.
   @discardableResult
   package func update(_ change: @escaping @Sendable (inout Intents) throws -> Void) async throws -> Intents {
     let intents: Intents = try store.update(change)
-    async let saving: String? = store.save()
+    saveSoon()
     await steps.perform()
-    _ = await saving
+    await store.save()
     return intents
   }
 
@@ -79,19 +81,21 @@ package final class OverrideStore: AgentPart {
     return await (own + peers.spread(Command.record(part))).sorted { $0.node < $1.node }
   }
 
-  /// Merges what a peer has, and answers how that went: `recorded` is said only of what is on the disk.
-  package func admit(_ part: Intents, from peer: NodeName) async -> ChannelAnswer {
+  /// Merges a peer's registers, and acts on them. It does not wait for the disk, because all messages of peers wait behind it.
+  package func admit(_ part: Intents, from peer: NodeName) async -> Refusal? {
     do {
-      let after = try await update { try $0.admit(part) }
+      let after: Intents = try store.update { try $0.admit(part) }
+      saveSoon()
+      await steps.perform()
       guard part.registers.allSatisfy({ after.registers[$0.key] == $0.value }) else {
         // A later order is here. It goes back first, in order, so that the asker can write above it.
         peers.link.send(.intents(after.part(of: part.registers.keys.compactMap { try? IntentKey($0) })), to: peer)
-        return .refusal(Refusal(.conflict, "\(node) has a newer override"))
+        return Refusal(.conflict, "\(node) has a newer override")
       }
-      return store.unwritten.map { .refusal(Refusal(.notStored, $0)) } ?? .recorded(digest: after.digest)
+      return nil
     } catch {
       controls.record("warning", subject: peer.text, cause: "cannot apply this peer's drains and overrides: \(error)")
-      return .refusal(Refusal(.unavailable, "\(node) could not record the change: \(error)"))
+      return Refusal(.unavailable, "\(node) could not record the change: \(error)")
     }
   }
 
@@ -119,11 +123,17 @@ package final class OverrideStore: AgentPart {
       push(to: event.peer, ifOtherThan: hello.intentsDigest)
     case .report(let report): push(to: event.peer, ifOtherThan: report.intentsDigest)
     default:
-      if case (.record(let part), let reply)? = event.command(Command.self) {
-        reply.send(await admit(part, from: event.peer))
-      }
+      guard case (.record(let part), let reply)? = event.command(Command.self) else { return }
+      let refusal: Refusal? = await admit(part, from: event.peer)
+      reply.send(after: { [store] in
+        if let refusal { return .refusal(refusal) }
+        if let fault: String = await store.save() { return .refusal(Refusal(.notStored, fault)) }
+        return .recorded(digest: store.intents.digest)
+      })
     }
   }
+
+  package func stop() async { await store.save(wait: .long) }
 
   package func step(_ step: inout ClusterStep) {
     // Heartbeats tell of a difference too, sooner than the next report of a busy agent.
@@ -136,7 +146,7 @@ package final class OverrideStore: AgentPart {
     }
     guard isUnwritten, now >= nextWrite.withLock({ $0 }) else { return }
     nextWrite.withLock { $0 = now + Self.writeInterval }
-    Task { [store] in await store.save() }
+    saveSoon()
   }
 
   package func contribute(to sources: inout APISources) {

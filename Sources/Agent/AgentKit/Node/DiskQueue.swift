@@ -1,21 +1,33 @@
-// The writes of one state file whose content is in force in memory already. A disk may hang without an error, so nobody waits long.
+// The writes of one state file. A disk may hang without an error, so every wait for it has a limit.
 
 internal import Dispatch
 internal import Synchronization
 
 package final class DiskQueue: Sendable {
+  /// The raw value is the limit in seconds.
+  package enum Wait: Int, Sendable {
+    /// For a change that is in force in memory already. Peers wait 5 s for a confirmation. Nobody waits for a hung disk again.
+    case brief = 4
+    /// For a caller that fails without the write, so that a slow disk only delays it.
+    case long = 20
+  }
+
+  private struct Waiter {
+    let wait: Wait
+    let done: CheckedContinuation<String?, Never>
+  }
+
   private struct State {
-    var waiting: [UInt64: CheckedContinuation<String?, Never>] = [:]
+    var waiting: [UInt64: Waiter] = [:]
     var lastID: UInt64 = 0
     /// At most one write waits behind the running one.
     var isQueued: Bool = false
+    /// From the end of a wait until the disk has caught up.
     var isHung: Bool = false
     var error: String?
   }
 
-  /// Then the disk counts as hung, until it has caught up. Peers wait 5 s for a confirmation, and 3 s for a report.
-  private static let timeoutSeconds: Int = 2
-  private static let hang: String = "the disk has not finished a write within \(timeoutSeconds) s"
+  private static let hang: String = "the disk does not finish a write"
 
   private let queue: DispatchQueue
   private let state: Mutex<State> = Mutex(State())
@@ -26,16 +38,18 @@ package final class DiskQueue: Sendable {
   package var fault: String? { state.withLock { $0.isHung ? Self.hang : $0.error } }
 
   /// `work` writes the latest content, so one call serves all who wait. Both return the cause of a failure.
-  package func write(_ work: @escaping @Sendable () -> String?) async -> String? {
-    await withCheckedContinuation { done in
-      let (id, isQueued, isHung): (UInt64, Bool, Bool) = state.withLock {
-        $0.lastID += 1
-        if !$0.isHung { $0.waiting[$0.lastID] = done }
-        return ($0.lastID, exchange(&$0.isQueued, with: true), $0.isHung)
+  package func write(wait: Wait = .brief, _ work: @escaping @Sendable () -> String?) async -> String? {
+    await withCheckedContinuation { (done: CheckedContinuation<String?, Never>) in
+      let (id, isQueued): (UInt64?, Bool) = state.withLock { state in
+        let isQueued: Bool = exchange(&state.isQueued, with: true)
+        if state.isHung, wait == .brief { return (nil, isQueued) }
+        state.lastID += 1
+        state.waiting[state.lastID] = Waiter(wait: wait, done: done)
+        return (state.lastID, isQueued)
       }
       if !isQueued { queue.async { self.perform(work) } }
-      guard !isHung else { return done.resume(returning: Self.hang) }
-      DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.timeoutSeconds)) { self.giveUp(id) }
+      guard let id else { return done.resume(returning: Self.hang) }
+      DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(wait.rawValue)) { self.giveUp(id) }
     }
   }
 
@@ -45,18 +59,20 @@ package final class DiskQueue: Sendable {
       return Array($0.waiting.keys)
     }
     let error: String? = work()
-    let waiting: [CheckedContinuation<String?, Never>] = state.withLock { state in
+    let waiting: [Waiter] = state.withLock { state in
       (state.error, state.isHung) = (error, state.isHung && state.isQueued)
       return served.compactMap { state.waiting.removeValue(forKey: $0) }
     }
-    for done in waiting { done.resume(returning: error) }
+    for one in waiting { one.done.resume(returning: error) }
   }
 
   private func giveUp(_ id: UInt64) {
-    let done: CheckedContinuation<String?, Never>? = state.withLock {
-      if $0.waiting[id] != nil { $0.isHung = true }
-      return $0.waiting.removeValue(forKey: id)
+    let waiting: [Waiter] = state.withLock { state in
+      guard state.waiting[id] != nil else { return [] }
+      state.isHung = true
+      let ids: [UInt64] = state.waiting.filter { $0.key == id || $0.value.wait == .brief }.map(\.key)
+      return ids.compactMap { state.waiting.removeValue(forKey: $0) }
     }
-    done?.resume(returning: Self.hang)
+    for one in waiting { one.done.resume(returning: Self.hang) }
   }
 }

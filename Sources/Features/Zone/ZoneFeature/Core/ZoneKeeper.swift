@@ -92,7 +92,7 @@ final class ZoneKeeper: Sendable {
 
   func stop() async {
     post(.stop)
-    _ = await write()
+    _ = await write(wait: .long)
   }
 
   func take(_ plan: ZonePlan) {
@@ -180,8 +180,8 @@ final class ZoneKeeper: Sendable {
   func merge(_ part: RegisterPart) { withDesk { $0.merge(part, now: Clock.monotonic) } }
 
   /// Returns when the register is on the disk, or with the cause why it is not.
-  func write() async -> String? {
-    await store.write { self.content }
+  func write(wait: DiskQueue.Wait = .brief) async -> String? {
+    await store.write(wait: wait) { self.content }
   }
 
   /// Asks a server to restart its machine. Returns its refusal; a connection that ends instead of answering counts as a yes.

@@ -68,7 +68,7 @@ extension ZoneLoop {
     line.isEnding = true
     Task { [keeper, plan, id = line.id] in
       if endsOrders { await keeper.ports.clearOrders(record.name) }
-      if let fault = await keeper.write() {
+      if let fault = await keeper.write(wait: .long) {
         return keeper.post(.send(id, .dismissed(words: "the join could not be recorded: \(fault)", isFinal: false)))
       }
       keeper.post(

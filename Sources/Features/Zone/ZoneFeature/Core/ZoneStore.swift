@@ -63,8 +63,8 @@ final class ZoneStore: Sendable {
   }
 
   /// Returns the cause if the disk refuses or hangs.
-  func write(_ content: @escaping @Sendable () -> Content) async -> String? {
-    await disk.write { self.store(content()) }
+  func write(wait: DiskQueue.Wait = .brief, _ content: @escaping @Sendable () -> Content) async -> String? {
+    await disk.write(wait: wait) { self.store(content()) }
   }
 
   /// For changes that nobody waits for. It tries until the disk takes them.

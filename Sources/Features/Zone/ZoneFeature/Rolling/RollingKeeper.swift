@@ -118,7 +118,12 @@ actor RollingKeeper: AgentPart {
     }
     isStarting = true
     defer { isStarting = false }
-    if let fault = await write(stored) { throw Refusal(.unavailable, fault) }
+    if let fault = await write(stored) {
+      // A hung disk may still store the refused run, which the next agent would carry out.
+      store.stage(written)
+      Task { [store] in await store.write() }
+      throw Refusal(.unavailable, fault)
+    }
     current = next
     core.core.setMissedRun(stored.title, of: (stored.absent ?? []).compactMap(\.serial))
     journal.clear()
@@ -309,7 +314,8 @@ actor RollingKeeper: AgentPart {
   }
 
   private func write(_ stored: StoredRolling) async -> String? {
-    let fault: String? = await withCheckedContinuation { done in store.write(stored) { done.resume(returning: $0) } }
+    store.stage(stored)
+    let fault: String? = await store.write()
     if fault == nil { written = stored }
     // A run that could not start leaves nothing to warn of.
     if fault == nil || !isStarting { warning = fault }

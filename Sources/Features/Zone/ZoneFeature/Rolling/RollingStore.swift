@@ -3,11 +3,11 @@
 
 internal import APIModel
 internal import AgentKit
-internal import Dispatch
 internal import FoundationEssentials
 internal import Intents
 internal import Kernel
 internal import Primitives
+internal import Synchronization
 internal import Zone
 
 struct StoredRolling: Codable, Equatable, Sendable {
@@ -43,7 +43,7 @@ struct StoredRolling: Codable, Equatable, Sendable {
   }
 }
 
-struct RollingStore: Sendable {
+final class RollingStore: Sendable {
   private struct Variables: Codable {
     /// Of the run.
     var id: String
@@ -62,7 +62,9 @@ struct RollingStore: Sendable {
 
   private let file: StateFile<StoredRolling>
   private let variables: StateFile<Variables>
-  private let disk = DispatchQueue(label: "rolling")
+  private let disk: DiskQueue = DiskQueue(label: "rolling")
+  /// The content of the next write. Nil removes the file.
+  private let latest: Mutex<StoredRolling?> = Mutex(nil)
 
   init(directory: String, runDirectory: String) {
     file = StateFile(directory + "/rolling.json", onDamage: .refuse, format: StoredRolling.presentFormat)
@@ -80,13 +82,23 @@ struct RollingStore: Sendable {
     return stored
   }
 
-  /// Writes happen in the order of the calls. `done` gets the cause of a failure.
-  func write(_ stored: StoredRolling, done: @escaping @Sendable (String?) -> Void) {
-    disk.async {
+  /// Sets the content that `write` stores. Nil stands for no run.
+  func stage(_ stored: StoredRolling?) { latest.withLock { $0 = stored } }
+
+  /// Returns the cause of a failure. A disk that hangs may still finish the write later.
+  func write() async -> String? {
+    let fault: String? = await disk.write(wait: .long) { [self] in
       do {
-        try split(stored)
-        done(nil)
-      } catch { done("the run could not be recorded: \(error) (free up space in the state directory)") }
+        if let stored: StoredRolling = latest.withLock({ $0 }) {
+          try split(stored)
+        } else {
+          for path in [variables.path, file.path] { try Files.remove(path) }
+        }
+        return nil
+      } catch { return "\(error)" }
+    }
+    return fault.map {
+      "the run could not be recorded: \($0) (free up space in the state directory, or repair its disk)"
     }
   }
 
