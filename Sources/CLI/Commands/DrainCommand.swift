@@ -135,7 +135,7 @@ struct DrainCommand: ParsableCommand {
     _ answer: APIDrainAnswer, _ connection: ConnectionOptions, printsResult: Bool = true, limit: TimeSpan? = nil
   ) throws {
     Terminal.onInterrupt(
-      say: "\nstopped watching; the drain continues until you run `afloat undrain`\n")
+      say: "\nstopped watching; the drain continues (see `afloat status`)\n")
     let started = Clock.monotonic
     var progress = DrainProgress(node: answer.node, isTerminal: Terminal.outputIsTerminal, views: connection.views)
     if !connection.json {

@@ -80,6 +80,9 @@ struct ServerWait {
   private func whyNotUpHere() throws -> String? {
     let pool: APIPool? = try client.get(Endpoints.pools).first { $0.name == request.pool }
     guard let server: APIServer = pool?.servers.first(where: { $0.name == request.server }) else {
+      guard client.keptKey(of: request.server) == nil else {
+        return "\(request.server) is cut off, and has not returned"
+      }
       return "there is no server \(name)"
     }
     if server.state == .up || server.state == .backup { return nil }

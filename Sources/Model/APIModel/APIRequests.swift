@@ -330,6 +330,4 @@ extension Endpoints {
 
 extension APIDrainRequest {
   package static let longestDeadlineMilliseconds: Int64 = 366 * 24 * 3_600_000
-
-  package var endsAfterReboot: Bool { untilReboot == true || untilHealthy == true }
 }

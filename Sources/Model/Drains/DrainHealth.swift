@@ -103,7 +103,7 @@ extension DrainIntent {
 extension PoolConfiguration {
   /// The pool's check selects a role, so this server may fail it although it works.
   package func excuses(_ server: String, in status: PoolStatus) -> Bool {
-    let passing: Int = status.servers.count { $0.name != server && $0.passedAt != nil }
+    let passing: Int = status.servers.count { $0.name != server && $0.passedAt != nil && $0.state != .maint }
     if let expectUp { return passing >= expectUp }
     // Such a check can tell a working replica from a dead one.
     if mostPassing != nil { return status.servers.contains { $0.name == server && $0.exclusion == .replica } }

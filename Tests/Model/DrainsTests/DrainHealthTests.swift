@@ -13,16 +13,16 @@ import Testing
   private func at(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds) }
 
   /// Server `a` fails its check, and `passing` others pass it.
-  private func isExcused(passing: Int, isReplica: Bool = false, _ edit: (inout PoolConfiguration) -> Void) -> Bool {
+  private func isExcused(passing: Int, state: ServerState = .up, _ edit: (inout PoolConfiguration) -> Void) -> Bool {
     var pool = PoolConfiguration(
       name: "db", balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
     edit(&pool)
     let servers: [ServerStatus] = ["a", "b", "c"].enumerated().map { index, name in
       var server = ServerStatus(
-        name: name, endpoint: Endpoint("192.0.2.1:80")!, state: .down, weight: 1, connections: 0, requests: 0,
+        name: name, endpoint: Endpoint("192.0.2.1:80")!, state: index == 0 ? .down : state, weight: 1, connections: 0,
+        requests: 0,
         failures: 0, lastCheck: "")
       server.passedAt = index > 0 && index <= passing ? at(1) : nil
-      server.exclusion = isReplica ? .replica : nil
       return server
     }
     return pool.excuses("a", in: PoolStatus(name: "db", servers: servers))
@@ -32,6 +32,7 @@ import Testing
     #expect(!isExcused(passing: 2) { _ in })
     #expect(isExcused(passing: 1) { $0.expectUp = 1 } && !isExcused(passing: 0) { $0.expectUp = 1 })
     #expect(isExcused(passing: 2) { $0.expectUp = 2 } && !isExcused(passing: 1) { $0.expectUp = 2 })
+    #expect(!isExcused(passing: 1, state: .maint) { $0.expectUp = 1 })
   }
 
   @Test func `a pool with one writer excuses it only if the writer alone passes`() {

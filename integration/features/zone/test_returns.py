@@ -37,8 +37,10 @@ def test_a_kept_key_works_only_from_its_address_and_until_it_is_revoked(zone):
     succeeded(zone["n1"].afloat("label", back.name, "--add", "rack-4"))
     assert f"{back.name} is drained" in succeeded(zone["n2"].afloat("drain", back.name))
     assert "would return drained" in succeeded(zone["n3"].afloat("explain", "node", back.name))
-    assert "is back in service" in succeeded(zone["n3"].afloat("undrain", back.name))
-    succeeded(zone["n2"].afloat("server", f"app/{back.name}", "ready"))
+    assert "has only a kept key" in succeeded(zone["n3"].afloat("explain", "server", f"app/{back.name}"))
+    assert "gets clients only if it returns" in succeeded(zone["n3"].afloat("undrain", back.name))
+    ready = zone["n2"].afloat("server", f"app/{back.name}", "ready", "--wait", "--timeout", "1s")
+    assert ready.returncode == 4 and "only if it returns" in ready.stdout and "has not returned" in ready.stderr, ready
     assert f"miss this run: {back.name}" in succeeded(zone["n1"].afloat("rolling", "--node", back.name, others[0].name, "--", "true"))
     assert set(kept_keys(zone["n3"])) == {back.name, revoked.name}
     assert "KEPT KEY" in succeeded(zone["n2"].afloat("members", "--all"))

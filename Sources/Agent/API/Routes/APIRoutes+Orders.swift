@@ -11,6 +11,10 @@ extension APIRoutes {
   static func admit(_ order: APIServerRequest, _ agent: APIEnvironment) async throws -> [String] {
     let kept: KeptServer? = NodeName(order.server).flatMap { agent.registry?.keptServer($0) }
     try checkServer(order, agent.configuration, keptLabels: kept?.labels ?? [])
+    let isInPool: Bool = agent.configuration.pools.contains { pool in
+      pool.name == order.pool && pool.servers.contains { $0.name == order.server }
+    }
+    if kept != nil, !isInPool { return ["\(order.server) is cut off, so this takes effect only if it returns"] }
     guard order.state == .drain || order.state == .maint || order.weight == 0 else { return [] }
     let others: [APIServer] = await agent.sources().pools.filter { $0.name == order.pool }.flatMap(\.servers)
     let isLast: Bool = !others.contains { $0.name != order.server && $0.takesNewClients && !$0.isOutlier }

@@ -55,7 +55,8 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       isKept
       ? APIDrain(
         node: node.text, phase: .drained, by: intent.by, reason: intent.reason,
-        since: APITime(unixNanoseconds: intent.sinceUnixNanoseconds)) : view.drains(only: node).first
+        since: APITime(unixNanoseconds: intent.sinceUnixNanoseconds), untilReboot: intent.untilReboot,
+        untilHealthy: intent.untilHealthy ? true : nil) : view.drains(only: node).first
     return APIDrainAnswer(node: node.text, recorded: true, steps: steps, drain: shown)
   }
 
@@ -131,6 +132,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
 
   /// After a drain, the balancer checks the node's servers anew. A healthy server passes within milliseconds.
   private func serversDownAfterDrain(of node: NodeName) async -> [String] {
+    guard view.registry?.keptServer(node) == nil else {
+      return ["\(node) is cut off, and gets clients only if it returns"]
+    }
     let deadline = Clock.monotonic + .seconds(2)
     while true {
       let down = serversDown(of: node)

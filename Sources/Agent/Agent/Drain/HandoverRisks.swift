@@ -59,10 +59,17 @@ struct HandoverRisks: AgentPart, ClusterReading {
   }
 
   private func risks(ofMoving vips: [VIPConfiguration], to next: NodeName) async -> [Risk] {
-    let resets: [String?] = vips.map(connectionLoss)
-    let keeping: [VIPConfiguration] = zip(vips, resets).filter { $1 == nil }.map(\.0)
-    return vips.flatMap { faults(of: next, for: $0) } + resets.compactMap { $0.map { Risk(.connectionsReset, $0) } }
-      + (await OwnConnections.losses(of: keeping, at: next, cluster)).map { Risk(.someConnectionsReset, $0) }
+    var risks: [Risk] = vips.flatMap { faults(of: next, for: $0) }
+    var keeping: [VIPConfiguration] = []
+    for vip in vips {
+      if let cause: String = connectionLoss(of: vip) {
+        risks.append(Risk(.connectionsReset, cause))
+      } else {
+        keeping.append(vip)
+      }
+    }
+    let losses: [String] = await OwnConnections.losses(of: keeping, at: next, cluster)
+    return risks + losses.map { Risk(.someConnectionsReset, $0) }
   }
 
   private func faults(of next: NodeName, for vip: VIPConfiguration) -> [Risk] {

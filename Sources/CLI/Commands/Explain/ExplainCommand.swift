@@ -28,17 +28,14 @@ struct ExplainCommand: ParsableCommand {
       switch kind {
       case .vip: explanation = try explainer.vip(name)
       case .service: explanation = try explainer.service(name)
-      case .server: explanation = try explainer.server(name)
-      case .node: explanation = try explainer.node(name, inZone: zoneServer(client, status), kept: keptKey(client))
+      case .server:
+        explanation = try explainer.server(
+          name, kept: client.keptKey(of: String(name.split(separator: "/").last ?? "")))
+      case .node:
+        explanation = try explainer.node(name, inZone: zoneServer(client, status), kept: client.keptKey(of: name))
       }
     } catch let error as APIError { throw ClientFault.refused(status: 404, error) }
     Terminal.write(connection.json ? try JSONLine.text(explanation) : explanation.text(connection.views))
-  }
-
-  /// Only a member has this endpoint.
-  private func keptKey(_ client: AgentClient) -> APIKeptKey? {
-    guard NodeName.isValid(name) else { return nil }
-    return (try? client.get(Endpoints.zone.query(["limit": "1", "name": name])))?.keptKeys?.first { $0.name == name }
   }
 
   private func zoneServer(_ client: AgentClient, _ status: APIStatus) throws -> APIZoneServer? {

@@ -11,11 +11,7 @@ extension Explainer {
     } else if let inZone {
       result = explain(inZone)
     } else if let kept {
-      result = begin("node", name, state: "removed", "\(name) is cut off or terminated, and has only a kept key")
-      result.why = ["cluster.forget_after has removed it"] + (kept.drained ? ["it would return drained"] : [])
-      result.changes = [
-        "it returns if it calls from \(kept.address) before \(kept.expires)", "`afloat forget \(name)` revokes its key",
-      ]
+      result = explain(kept, as: "node", name)
     } else if name == status.node || name == status.membership?.name {
       result = begin(
         "node", name, state: "alive",
@@ -51,6 +47,17 @@ extension Explainer {
     } else if member(name).map(isHeard) ?? inZone?.heard ?? false {
       result.changes.append("`afloat drain \(name)` moves all work off it; --check shows the steps first")
     }
+    return result
+  }
+
+  func explain(_ kept: APIKeptKey, as kind: String, _ name: String) -> Explanation {
+    var result: Explanation = begin(
+      kind, name, state: "removed", "\(kept.name) is cut off or terminated, and has only a kept key")
+    result.why = ["cluster.forget_after has removed it"] + (kept.drained ? ["it would return drained"] : [])
+    result.changes = [
+      "it returns if it calls from \(kept.address) before \(kept.expires)",
+      "`afloat forget \(kept.name)` revokes its key",
+    ]
     return result
   }
 

@@ -1,15 +1,19 @@
 // Explains the state of a server in its pool.
 
-internal import APIModel
+package import APIModel
 internal import Control
 
 extension Explainer {
   /// The pool may be left out if only one has such a server.
-  package func server(_ path: String) throws -> Explanation {
+  package func server(_ path: String, kept: APIKeptKey? = nil) throws -> Explanation {
     let all = status.pools.flatMap { pool in
       pool.servers.map { (name: "\(pool.name)/\($0.name)", pool: pool, server: $0) }
     }
     let found = all.filter { $0.name == path || $0.server.name == path }
+    if found.isEmpty, let kept, path == kept.name || status.pools.contains(where: { path == "\($0.name)/\(kept.name)" })
+    {
+      return explain(kept, as: "server", path)
+    }
     guard let (name, pool, server) = found.first else { throw unknown("server", path, among: all.map(\.name)) }
     guard found.count == 1 else {
       throw APIError(error: "several pools have a server with that name (choose from \(list(found.map(\.name))))")
