@@ -12,6 +12,7 @@ extension NodeCore {
     let reason: Ineligibility? = ineligibility(vip, now: now)
     let position: VIPPosition = vips[slot].isClaimed ? .holder : (reason == nil ? .candidate : .idle)
     let wasDeaf: Bool = isDeaf(vip)
+    let before: Candidacy = candidacies[vip, selfIndex]
     let grades: Grades? = vips[slot].fitness.isGraded ? ownGrades(vip, reason, now: now) : nil
     let priority: UInt16 = grades.flatMap { loweredPriority(vip, $0, now: now) } ?? vips[slot].priority
     let hasNewGrades: Bool = candidacies.grade(vip, of: selfIndex, grades)
@@ -22,6 +23,11 @@ extension NodeCore {
       vips[slot].urgentRepeats = ElectionLimits.releaseRepeats
       hasNews = true
       noteChange(inGroupOf: vip)
+    }
+    if before.mayBeDeaf, vips[slot].isClaimed, !before.knownGrades.faults.isEmpty, grades?.faults.isEmpty == true {
+      // A member that has displaced this one yields now, or after its grace. Its release does not arrive here.
+      announceAgain(slot, now: now + detectionTime)
+      vips[slot].secondBurstAt = now + ElectionLimits.deafRivalGrace
     }
     if wasDeaf, !isDeaf(vip) {
       // The gate opens with a heartbeat.
@@ -40,8 +46,10 @@ extension NodeCore {
   }
 
   /// See `OwnStanding.displaced`. A deaf member and a mute one look alike, so only the grades can tell which one would serve.
+  /// A holder only has to lack the fault, whereas a standby must pass that check.
   func displacedHolders(_ vip: VIPIndex, now: Instant) -> UInt64 {
     var displaced: UInt64 = 0
+    let isHolder: Bool = vips[vip.value].isClaimed
     for other in 0..<memberCount where other != selfIndex.value && candidacies[vip, MemberIndex(other)].mayBeDeaf {
       let member: MemberIndex = MemberIndex(other)
       guard !vips[vip.value].needsLease, vips[vip.value].fitness.isGraded, members.isAlive(member),
@@ -53,13 +61,13 @@ extension NodeCore {
           candidacies[part, selfIndex].knownGrades, candidacies[part, member].knownGrades
         )
         ours.bad.formUnion(own.bad)
-        ours.good.formUnion(own.good.intersection(told.bad))
+        ours.good.formUnion(isHolder ? told.bad : own.good.intersection(told.bad))
         theirs.bad.formUnion(told.bad)
-        advisory.formUnion(vips[part.value].fitness.advisory)
+        if !isHolder { advisory.formUnion(vips[part.value].fitness.advisory) }
       }
       add(vip)
       for part in vips[vip.value].group { add(part) }
-      ours.isAvailable = vips[vip.value].isClaimed || candidacies[vip, selfIndex].eligible
+      ours.isAvailable = isHolder || candidacies[vip, selfIndex].eligible
       if ours.beats(theirs, ignoring: advisory) { displaced |= 1 << UInt64(other) }
     }
     return displaced
@@ -91,7 +99,7 @@ extension NodeCore {
     // A node that turns deaf loses the holder first, and claims while the last echoes of the others still count.
     let isNewClaim: Bool = situation.isHolder && candidacies[vip, selfIndex].position != .holder
     situation.isHeard = isNewClaim ? members.isFreshlyAcknowledged(now: now) : !members.isUnacknowledged(now: now)
-    // A displaced member must yield once it hears this node again, so this node advertises the better contact.
+    // A displaced member must yield once it hears this node again, so a node that takes over advertises the better contact.
     if situation.isHolder, displacedHolders(vip, now: now) != 0 { situation.isHeard = true }
     situation.wasHeard = isEchoed
     for other in 0..<memberCount where other != selfIndex.value && members.isAlive(MemberIndex(other)) {

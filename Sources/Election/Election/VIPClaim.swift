@@ -25,7 +25,7 @@ package struct OwnStanding: Sendable {
   package var addresses: UInt32
   /// See `CheckResults.advisory`.
   package var advisory: Checks = Checks()
-  /// One bit for each member that claims the VIP, hears nobody, and fails a check that this node passes. Its claim does not count.
+  /// One bit for each member that claims the VIP, hears nobody, and has a fault that this node lacks. Its claim does not count.
   package var displaced: UInt64 = 0
 
   package init(
@@ -86,6 +86,7 @@ package struct VIPClaim: Sendable {
   package private(set) var contestedSince: Instant?
   /// Since when this standby has seen a holder without contact.
   private var holderDeafSince: Instant?
+  private var wasDisplacing: Bool = false
   private var defendsAt: Instant = Instant(nanoseconds: .min)
   package private(set) var wakeAt = Instant.distantFuture
 
@@ -154,6 +155,10 @@ package struct VIPClaim: Sendable {
     unservedSince = nil
     reservedFor = nil
     holderDeafSince = nil
+    // A rival whose fault ends gets a new contest, because its firewall may be reloading.
+    if exchange(&wasDisplacing, with: own.displaced != 0), own.displaced == 0, contestedSince != nil {
+      contestedSince = now
+    }
     if let rival = Self.bestRival(vip, members, candidacies, now, without: own.displaced) {
       let since = contestedSince ?? now
       contestedSince = since
@@ -173,7 +178,8 @@ package struct VIPClaim: Sendable {
       let isEarly: Bool = now < since + ElectionLimits.deafRivalGrace * (isHeard ? 2 : 1)
       if isEarly || isHeard, candidacies[vip, members.selfIndex].hasBetterContact(than: candidacies[vip, rival]) == true
       {
-        let decision: Decision = defence(isEarly: isEarly, now: now)
+        guard isEarly else { return defendForGood(vip, own, members, candidacies, now) }
+        let decision: Decision = defence(isEarly: true, now: now)
         wakeAt = defendsAt
         return decision
       }
@@ -194,7 +200,8 @@ package struct VIPClaim: Sendable {
     return decideWithoutRival(vip, own, members, candidacies, now)
   }
 
-  /// A displaced member never learns of this holder, so it goes on responding to the clients' ARP requests.
+  /// A deaf rival never learns of this holder, so it goes on responding to the clients' ARP requests. A successor may count that
+  /// rival as the holder, so this node hands over only if it must.
   private mutating func defendForGood(
     _ vip: VIPIndex, _ own: OwnStanding, _ members: borrowing MemberTable, _ candidacies: borrowing CandidacyTable,
     _ now: Instant
@@ -202,7 +209,13 @@ package struct VIPClaim: Sendable {
     let since: Instant = contestedSince ?? now
     contestedSince = since
     var decision: Decision = decideWithoutRival(vip, own, members, candidacies, now)
-    if decision == .nothing { decision = defence(isEarly: now < since + ElectionLimits.deafRivalGrace, now: now) }
+    let keeps: Bool =
+      switch decision {
+      case .giveWay, .giveUp: false
+      case .handOver: own.ineligible == nil || own.ineligible == .draining
+      default: true
+      }
+    if keeps { decision = defence(isEarly: now < since + ElectionLimits.deafRivalGrace, now: now) }
     if defendsAt > now { wakeAt = min(wakeAt, defendsAt) }
     return decision
   }

@@ -84,7 +84,8 @@ private let web: VIPIndex = VIPIndex(0)
   @Test(arguments: [0, 6] as [Int64])
   func `serves beside a deaf standby that reports a fault, also a late one`(delay: Int64) {
     var bench: Bench = cluster(count: 2)
-    bench.command(1, .checks(web, CheckResults(good: .ports)))
+    // A holder that has not yielded yet needs no pass of its own.
+    if delay > 0 { bench.command(1, .checks(web, CheckResults(good: .ports))) }
     bench.cut = [[1, 0]]
     bench.run(.seconds(delay) + .milliseconds(500))
     bench.command(0, .checks(web, CheckResults(bad: .ports)))
