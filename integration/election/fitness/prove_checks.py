@@ -54,7 +54,7 @@ class Replay:
     def build_cluster(self) -> Cluster:
         ip(self.router, f"addr add {GATEWAY}/24 dev eth0", *(f"addr add {one}/32 dev lo" for one in CLIENTS + SCANNERS))
         for host in self.lan.nodes:
-            ip(host, f"route add default via {GATEWAY}")
+            ip(host, f"route add default via {SECOND_GATEWAY if self.story['outer'] else GATEWAY}")
             host.run("sysctl", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0")
             for port in self.ports:
                 self.serve(host, port)

@@ -57,7 +57,10 @@ struct ChecksAgent {
     checks = MemberChecks(CheckPlan(cluster: cluster))
   }
 
-  static func address(_ last: Int) -> IPAddress { IPAddress(v4: 0xc000_0200 + UInt32(last)) }
+  static func address(_ last: Int, onSecond: Bool = false) -> IPAddress {
+    IPAddress(v4: (onSecond ? 0xc633_6400 : 0xc000_0200) + UInt32(last))
+  }
+
   private static func network(_ address: IPAddress) -> [AddressPrefix] {
     [AddressPrefix(address: address, length: 24)].compactMap(\.self)
   }
@@ -169,24 +172,29 @@ struct ChecksAgent {
     checks.endProbes(probes, view)
   }
 
-  /// Only the first network has neighbours to probe. A firewall drops echoes, but no ARP requests.
+  /// A firewall drops echoes, but no ARP requests. The second network has only the gateway to probe.
   private mutating func checkPaths(_ view: CheckView, _ world: ChecksWorld) -> [String: CheckFacts] {
-    let link: PathSurvey.Link = PathSurvey.Link(
-      index: 1, name: "eth0", mtu: 1_500, hardwareAddress: 1, addresses: Self.network(Self.address(11 + host)))
-    let round: PathRound = checks.beginPaths(view, interfaces: [link]) { _ in
-      PathSurvey.Route(exists: true, interface: 1, gateway: Self.address(1))
+    let isOuter: Bool = world.story.hasOuterGateway
+    let links: [PathSurvey.Link] = (isOuter ? [1, 2] : [1]).map { (index: UInt32) in
+      PathSurvey.Link(
+        index: index, name: "eth\(index - 1)", mtu: 1_500, hardwareAddress: 1,
+        addresses: Self.network(Self.address(11 + host, onSecond: index == 2)))
+    }
+    let round: PathRound = checks.beginPaths(view, interfaces: links) { _ in
+      PathSurvey.Route(exists: true, interface: isOuter ? 2 : 1, gateway: Self.address(1, onSecond: isOuter))
     }
     var results: PathResults = PathResults()
     for (index, neighbours) in round.probes {
       results.answered[index] = [:]
       for (address, sent) in neighbours {
         let other: Int = Int(address.low & 0xff) - 11
-        var answered: Probes = world.passesFrames(host) && world.passesFrames(other) ? sent : Probes()
+        var answered: Probes =
+          world.passesFrames(host, onSecond: index == 2) && world.passesFrames(other) ? sent : Probes()
         if world.has(.dropsAll, other) { (answered.largeEchoes, answered.smallEchoes) = (0, 0) }
         results.answered[index]?[address] = answered
       }
     }
-    results.deafLinks = world.passesFrames(host) ? [] : checks.suspectLinks
+    results.deafLinks = checks.suspectLinks.filter { !world.passesFrames(host, onSecond: $0 == 2) }
     return checks.endPaths(round, results, view)
   }
 }
@@ -194,7 +202,7 @@ struct ChecksAgent {
 extension ChecksStory {
   private static let scannerNumbers: ClosedRange<Int> = 200...202
 
-  var vipAddress: IPAddress { isGroup ? IPAddress(v4: 0xc633_6464) : ChecksAgent.address(100) }
+  var vipAddress: IPAddress { ChecksAgent.address(100, onSecond: isGroup) }
   var ports: [Port] { [.web] + (hasHelper ? [.helper] : []) + (datagrams == .none ? [] : [.udp]) }
   var scanners: [IPAddress] { hasScanners ? Self.scannerNumbers.map(Self.address(ofClient:)) : [] }
 

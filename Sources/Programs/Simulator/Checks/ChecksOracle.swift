@@ -72,10 +72,9 @@ struct ChecksOracle {
     let others: [Int] = (0..<world.story.memberCount).filter { $0 != holder && world.servesAll($0) }
     if others.isEmpty { return "no member would serve" }
     if !world.passesFrames(holder) { return nil }
-    let isAble: Bool = others.contains { other in
-      !world.has(.deaf, other) && !world.rules.contains { $0.member == other && $0.source != .firstClient }
+    if others.allSatisfy({ isInDoubt($0, world) }) {
+      return "each member that would serve has a hint against it, or is deaf"
     }
-    if !isAble { return "the other members have filters too" }
     if world.has(.dropsAll, holder) || world.datagramFate(on: holder) == .dropped && world.surelyDrops(.udp, on: holder)
     {
       return nil
@@ -92,6 +91,13 @@ struct ChecksOracle {
     // No member probes a VIP on the second network, and a deaf one probes nothing.
     let isProbed: Bool = world.hasOpaqueRule(.web, on: holder) && !world.story.isGroup && world.outage == nil
     return world.story.clientCount > 1 || isSure || isProbed ? nil : "one client fails without a hint"
+  }
+
+  /// One bit cannot rank two members that drop different ports, and a member without a verdict on its ports beats nobody.
+  private func isInDoubt(_ member: Int, _ world: ChecksWorld) -> Bool {
+    world.has(.deaf, member)
+      || world.story.ports.contains { world.surelyDrops($0, on: member) || world.hasOpaqueRule($0, on: member) }
+      || world.fate(at: .web, from: .member, on: member) != .served
   }
 
   /// Packets of failing clients reach the member, and their failure shows there.

@@ -126,6 +126,11 @@ package struct ChecksSimulation: ~Copyable {
         fail("LEAVE: n\(holder + 1) keeps the VIP, and fails its clients")
       }
     }
+    if world.has(.silent, holder) {
+      // A router fails its clients through either network.
+      if !story.hasOuterGateway || story.memberCount > 2 { fail("LEAVE: the silent n\(holder + 1) keeps the VIP") }
+      counted.insert("hidden failure stays: a pair has no gateway on its silent network")
+    }
     if isVisible, isOK {
       if !oracle.mayStayOK(holder, world) { fail("TOLD: clients fail on n\(holder + 1), and the status is OK") }
       let warns: Bool = !agents[holder].checks.warnings.isEmpty
@@ -145,7 +150,8 @@ package struct ChecksSimulation: ~Copyable {
         fail("TOLD: n\(agent.host + 1) accuses the healthy \(name)")
       }
     }
-    return "\"seconds\": \(ChecksOracle.deadline(of: story)), \"holder\": \(holder), \"fails\": \(fails), \"ok\": \(isOK)"
+    return
+      "\"seconds\": \(ChecksOracle.deadline(of: story)), \"holder\": \(holder), \"fails\": \(fails), \"ok\": \(isOK)"
   }
 
   private mutating func repair() {

@@ -35,6 +35,8 @@ struct ChecksStory: Sendable {
   let memberCount: Int
   /// The clients' VIP then lies on a second network, and moves with a VIP on the heartbeats' network.
   let isGroup: Bool
+  /// The gateway lies on the second network, so the first has no neighbour but the members.
+  let hasOuterGateway: Bool
   /// The VIP requires its ports. Otherwise the members learn the web port from its clients.
   let namesPorts: Bool
   let hasHelper: Bool
@@ -49,6 +51,7 @@ struct ChecksStory: Sendable {
     let (count, isGroup): (Int, Bool) = (pick([2, 2, 3]), pick([true, false, false, false, false]))
     let namesPorts: Bool = isGroup || pick([true, true, true, false])
     (memberCount, self.isGroup, self.namesPorts) = (count, isGroup, namesPorts)
+    hasOuterGateway = isGroup && pick([true, false])
     hasHelper = namesPorts && pick([true, false])
     datagrams = namesPorts ? pick([.none, .none, .idle, .used]) : .none
     clientCount = pick([0, 1, 1, 5, 5, 5, 5])
@@ -60,7 +63,8 @@ struct ChecksStory: Sendable {
     for _ in 0..<(hasOutage ? pick([0, 0, 1]) : pick([1, 1, 2])) {
       let place: Rule.Place = pick([.input, .input, .input, .input, .opaque, .output, .outside])
       let source: Rule.Source = pick([.all, .all, .all, .all, .clients, .clients, .firstClient, .members])
-      var rule: Rule = Rule(member: pick(members), place: place, port: pick(ports), source: place == .opaque ? .all : source)
+      var rule: Rule = Rule(
+        member: pick(members), place: place, port: pick(ports), source: place == .opaque ? .all : source)
       for member in pick([true, false, false, false, false]) ? Array(0..<count) : [rule.member] {
         rule.member = member
         rules.append(rule)
@@ -77,7 +81,8 @@ struct ChecksStory: Sendable {
   /// The form in which a lab replays it.
   var json: String {
     let listed: [String] = rules.map { "[\($0.member), \"\($0.place)\", \"\($0.port)\", \"\($0.source)\"]" }
-    return "\"members\": \(memberCount), \"group\": \(isGroup), \"named\": \(namesPorts), \"helper\": \(hasHelper), "
+    return
+      "\"members\": \(memberCount), \"group\": \(isGroup), \"outer\": \(hasOuterGateway), \"named\": \(namesPorts), \"helper\": \(hasHelper), "
       + "\"datagrams\": \"\(datagrams)\", \"clients\": \(clientCount), \"scanners\": \(hasScanners), "
       + "\"interlude\": \"\(interlude)\", \"rules\": [\(listed.joined(separator: ", "))], "
       + "\"outage\": \(outage.map { "[\"\($0.kind)\", \($0.member), \($0.isLate)]" } ?? "null")"
@@ -125,13 +130,14 @@ struct ChecksWorld: Sendable {
     rules.contains { $0.member == member && $0.place == .opaque && $0.port == port }
   }
 
-  /// Replies to clients leave by the gateway, which is on the first network.
+  /// Replies to clients leave by the gateway.
   func fate(at port: ChecksStory.Port, from sender: ChecksStory.Sender, on member: Int) -> Fate {
     if !passesFrames(member, onSecond: story.isGroup) || drops(at: .outside, port, from: sender, on: member) {
       return .unseen
     }
     if [.input, .opaque].contains(where: { drops(at: $0, port, from: sender, on: member) }) { return .dropped }
-    return !passesFrames(member) || drops(at: .output, port, from: sender, on: member) ? .unanswered : .served
+    return !passesFrames(member, onSecond: story.hasOuterGateway) || drops(at: .output, port, from: sender, on: member)
+      ? .unanswered : .served
   }
 
   func webFates(on member: Int) -> [Fate] {
