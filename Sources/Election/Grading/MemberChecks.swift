@@ -61,6 +61,7 @@ package struct MemberChecks: Sendable {
     let ports: PortGrader = PortGrader(
       plan: plan, book: book, witnesses: witnesses, survey: host.currentSurvey,
       lockedOut: clients.lockedOut(now: view.now).filter { Self.isEvaluated($0.port, by: view.sights.values) },
+      refusedVIPs: refusedVIPs(view, atClosedPorts: true),
       hasListenerClients: view.balancer?.listeners.contains { $0.connections > 0 } == true)
     var all: [String: CheckFacts] = binds.grade(plan.vipsWithPorts, binds: host.binds, held: held, now: view.now)
     for vip in plan.cluster.vips {
@@ -73,6 +74,23 @@ package struct MemberChecks: Sendable {
       all[vip.name] = facts
     }
     return all
+  }
+
+  /// Another member fails clients of these VIPs, and this member's rules would drop all of those clients too.
+  /// - Parameter atClosedPorts: only the clients of a port that the other member drops count, because the rest may be banned hosts.
+  private func refusedVIPs(_ view: CheckView, atClosedPorts: Bool) -> Set<String> {
+    guard let dropped: Set<FailingClient> = host.currentSurvey?.droppedClients, !dropped.isEmpty,
+      let evaluated: Set<FailingClient> = host.survey?.question.clients
+    else { return [] }
+    let others: [NetworkSights] = view.sights.filter { $0.key != plan.node }.map(\.value)
+    let ports: Set<VIPPort> = Set(
+      others.flatMap { seen in
+        (seen.askedClients ?? []).map(\.port).filter { !atClosedPorts || seen.droppedPorts?.contains($0) == true }
+      })
+    return Set(
+      Dictionary(grouping: evaluated.filter { ports.contains($0.port) }, by: \.port.vip).filter {
+        dropped.isSuperset(of: $0.value)
+      }.keys)
   }
 
   /// A member whose rules would drop the failing clients too must know that before the VIP moves.
@@ -166,7 +184,8 @@ package struct MemberChecks: Sendable {
       })
     let reports: [ClientReport] = clients.round(
       handshakes, observed: observed, on: &machine, plan.node, view, hints: hints)
-    verdicts = clients.verdicts(plan, hints: hints, survey: host.currentSurvey, on: &machine, now: view.now)
+    verdicts = clients.verdicts(
+      plan, hints: hints, refusedVIPs: refusedVIPs(view, atClosedPorts: false), on: &machine, now: view.now)
     return (verdicts.facts, reports)
   }
 

@@ -86,7 +86,8 @@ import Testing
     ],
     "API": agentKit.union(["Cryptography", "Fitness", "TLS"]),
     "Agent": agentKit.union([
-      "API", "Cryptography", "Drains", "FirewallRules", "Fitness", "Gate", "Grading", "Handshakes", "Health", "Intents", "Probes", "Quorum", "TLS", "Wire", "WebAPI",
+      "API", "Cryptography", "Drains", "FirewallRules", "Fitness", "Gate", "Grading", "Handshakes", "Health", "Intents",
+      "Probes", "Quorum", "TLS", "Wire", "WebAPI",
     ]),
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography", "Fitness"]),
     "ZoneFeature": agentKit.union(["Zone", "Drains", "Fitness", "Intents", "Cryptography", "TLS"]),

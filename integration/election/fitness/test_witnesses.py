@@ -3,6 +3,8 @@
 import socket
 import time
 
+import pytest
+
 from lab import wait_until
 from lab.zone import ask, refused, succeeded
 
@@ -110,3 +112,15 @@ def test_a_dropped_udp_port_moves_the_vip_only_once_clients_send_datagrams_there
         wait_until(lambda: sends(70) or "probe_failing" in codes(holder), 30, "the warning", every=0.3)
         assert cluster.holders() == [holder]
         wait_until(lambda: sends(69), 30, "the move", every=0.3)
+
+
+@pytest.mark.slow
+def test_a_holder_keeps_the_vip_while_clients_pass_a_filter_that_stops_the_probes(stage):
+    cluster, holder, standby = pair(stage)
+    time.sleep(5)
+    cluster.lan._nft(f"add rule bridge lab pass iifname {standby.name} oifname {holder.name} tcp dport 80 drop")
+    for _ in range(45):
+        cluster.lan.client.run("curl", "-sf", "--noproxy", "*", f"http://{cluster.vip}/")
+        time.sleep(1)
+        assert "node_cannot_serve" not in codes(holder)
+    assert cluster.holders() == [holder]

@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Dispatch
 internal import Grading
 internal import Handshakes
 internal import Kernel
@@ -28,7 +29,12 @@ struct ArrivalReader {
     for place in places where watchers[place] == nil {
       watchers[place] = try? place.isUDP ? SYNWatcher(ofDatagramsAt: place.address) : SYNWatcher(at: place.address)
     }
-    taps = taps.filter { port, _ in targets.contains { $0.port == port } }
+    for port in Array(taps.keys) where !targets.contains(where: { $0.port == port }) {
+      // Closing a tap blocks for some milliseconds, so another thread drops the last reference.
+      DispatchQueue.global().asyncAfter(deadline: .now() + 0.1) { [tap = taps.removeValue(forKey: port)] in
+        withExtendedLifetime(tap) {}
+      }
+    }
     for target in targets where taps[target.port] == nil {
       let filter: SegmentFilter = SegmentFilter(
         addresses: Array(members.prefix(SegmentFilter.maximumAddressCount)), FlowSample())

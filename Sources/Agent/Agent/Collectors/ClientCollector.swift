@@ -43,21 +43,19 @@ final class ClientCollector: AgentPart, ClusterReading {
   }
 
   private func playRound(_ state: inout State) {
-    let (sampled, result, strangerAt) = checks.withView { checks, view in
-      let sampled: [(address: IPAddress, destination: IPAddress)] = checks.sampledAddresses(view)
-      let addresses: Set<IPAddress> = Set(sampled.map(\.address))
-      // A handshake may have ended on another member.
-      let isSame: Bool = exchange(&state.addresses, with: addresses) == addresses
-      let (handshakes, coverage): ([Handshake], Double) = isSame ? state.reader.read(now: view.now) : ([], 0)
-      let result = checks.take(
-        handshakes, observed: coverage * Double(Self.interval.nanoseconds) / 1e9, on: &state.host, view)
-      return ((destinations: sampled.map(\.destination), isSame: isSame), result, checks.strangerAt)
+    let sampled: [(address: IPAddress, destination: IPAddress)] = checks.withView { $0.sampledAddresses($1) }
+    let addresses: Set<IPAddress> = Set(sampled.map(\.address))
+    // A handshake may have ended on another member.
+    if exchange(&state.addresses, with: addresses) != addresses { state.reader = HandshakeReader() }
+    let (handshakes, coverage): ([Handshake], Double) = state.reader.read(now: Clock.monotonic)
+    let observed: Double = coverage * Double(Self.interval.nanoseconds) / 1e9
+    let (result, strangerAt) = checks.withView { checks, view in
+      (checks.take(handshakes, observed: observed, on: &state.host, view), checks.strangerAt)
     }
     for report in result.reports { peers.send(Message.clientReport(report), to: nil) }
     if exchange(&state.facts, with: result.facts) != result.facts { controls.setFacts(result.facts, from: .clients) }
-    if !sampled.isSame { state.reader = HandshakeReader() }
     do {
-      try state.reader.watch(sampled.destinations, strangerAt: strangerAt, now: Clock.monotonic)
+      try state.reader.watch(sampled.map(\.destination), strangerAt: strangerAt, now: Clock.monotonic)
       failure.withLock { $0 = nil }
     } catch {
       state.reader = HandshakeReader()
@@ -67,10 +65,12 @@ final class ClientCollector: AgentPart, ClusterReading {
 
   func receive(_ event: PeerEvent) {
     if case .connected = event.kind {
-      for report in checks.withState({ $0.introductions }) { peers.send(Message.clientReport(report), to: event.peer) }
+      queue.async { [self, peer = event.peer] in
+        for report in checks.withState({ $0.introductions }) { peers.send(Message.clientReport(report), to: peer) }
+      }
     }
     guard case .clientReport(let report)? = event.message(Message.self) else { return }
-    checks.withState { $0.hear(report, from: event.peer, now: Clock.monotonic) }
+    queue.async { [self, peer = event.peer] in checks.withState { $0.hear(report, from: peer, now: Clock.monotonic) } }
   }
 
   func contribute(to sources: inout APISources) { sources.warn(.agentWarning, .agent, failure.withLock { $0 }) }

@@ -6,7 +6,7 @@ internal import Grading
 internal import Kernel
 internal import Primitives
 
-enum ListeningSockets {
+enum HostListeners {
   static func binds(for vips: [VIPConfiguration]) -> BindGrader.Binds {
     var binds: BindGrader.Binds = [:]
     for (isUDP, ports) in Dictionary(grouping: Set(vips.flatMap(\.requiredPorts)), by: \.isUDP) {

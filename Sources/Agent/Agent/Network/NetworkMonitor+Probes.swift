@@ -31,8 +31,8 @@ extension NetworkMonitor {
     }
     let listening: Set<UInt16>? = isDue ? try? ConnectionTable.listeningPorts(at: plan.plainAddresses) : nil
     let pause: TimeSpan = min(Clock.monotonic - began, .seconds(1)) * pollShare
-    let binds: BindGrader.Binds = ListeningSockets.binds(for: plan.vipsWithPorts)
-    let open: [VIPPort] = ListeningSockets.open(among: ServicePorts.candidates(in: plan))
+    let binds: BindGrader.Binds = HostListeners.binds(for: plan.vipsWithPorts)
+    let open: [VIPPort] = HostListeners.open(among: ServicePorts.candidates(in: plan))
     checks.withState {
       ($0.host.binds, $0.host.openServicePorts) = (binds, open)
       if let listening { $0.host.listening = listening }

@@ -1,7 +1,7 @@
 // The report that each member sends to the others.
 
 package import APIModel
-package import Control
+internal import Control
 package import Drains
 internal import Kernel
 package import Primitives

@@ -32,12 +32,14 @@ struct ClientGrader: Sendable {
     return Array((all.inOrder + lockedOut(now: now).inOrder).prefix(FailingClient.maximumCount))
   }
 
-  /// These fail now at a port that has never served them, and no other port of their VIP has clients. A boot leaves that state.
+  /// These fail now at a port that has never served them, and their VIP has no other clients. A boot leaves that state.
   func lockedOut(now: Instant) -> [FailingClient] {
-    watches.flatMap { group, watch in
-      watch.freshStrangers(now: now).filter { port, _ in
-        !watches.contains { $0.key.vip == group.vip && $0.key.port != port && $0.value.verdict(now: now) != nil }
-      }.flatMap { port, clients in clients.map { FailingClient($0, in: group, port: port) } }
+    watches.flatMap { group, watch -> [FailingClient] in
+      let found: [UInt16: [IPAddress]] = watch.freshStrangers(now: now)
+      if found.isEmpty || watches.contains(where: { $0.key.vip == group.vip && $0.value.verdict(now: now) != nil }) {
+        return []
+      }
+      return found.flatMap { port, clients in clients.map { FailingClient($0, in: group, port: port) } }
     }
   }
 
@@ -136,7 +138,7 @@ struct ClientGrader: Sendable {
   }
 
   func verdicts(
-    _ plan: CheckPlan, hints: ClientHints, survey: FirewallSurvey?, on host: inout some ClientHost, now: Instant
+    _ plan: CheckPlan, hints: ClientHints, refusedVIPs: Set<String>, on host: inout some ClientHost, now: Instant
   ) -> Verdicts {
     var found: Verdicts = Verdicts()
     for (name, own) in Dictionary(grouping: watches, by: \.key.vip) {
@@ -154,7 +156,7 @@ struct ClientGrader: Sendable {
         found.facts[name] = CheckFacts(.clients, fault: min(found.facts[name]?.faults[.clients] ?? cause, cause))
       }
       let judged = own.filter { $0.value.verdict(now: now) != nil }
-      guard !judged.isEmpty, judged.allSatisfy({ $0.value.finding == nil }), survey?.dropsAllClients(of: name) != true,
+      guard !judged.isEmpty, judged.allSatisfy({ $0.value.finding == nil }), !refusedVIPs.contains(name),
         isService
           || judged.allSatisfy({ $0.key.port != nil || hasPrograms(of: $0.value, for: $0.key, on: &host, now: now) })
       else { continue }

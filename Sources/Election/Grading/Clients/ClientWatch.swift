@@ -86,7 +86,7 @@ package struct ClientWatch: Sendable {
   package var askedClients: [(client: IPAddress, port: UInt16)] { silence?.asked.map { ($0.key, $0.value.port) } ?? [] }
 
   package func hasFailingStrangers(now: Instant) -> Bool {
-    networks.entries.isEmpty && !strangers.failing(now: now).isEmpty
+    networks.entries.isEmpty && strangers.areFailing(now: now)
   }
 
   /// By port: the clients that still fail, while no member has served the group.

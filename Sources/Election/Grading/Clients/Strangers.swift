@@ -25,8 +25,13 @@ struct Strangers: Sendable {
     failedAt[port] = clients
   }
 
+  /// At any ports.
+  func areFailing(now: Instant) -> Bool {
+    Set(failedAt.values.flatMap { $0.filter { now - $0.value < Self.memory }.keys }).count >= Self.fewest
+  }
+
   /// By port, if enough clients have failed there, and the last one within `time`.
-  func failing(within time: TimeSpan = memory, now: Instant) -> [UInt16: [IPAddress]] {
+  func failing(within time: TimeSpan, now: Instant) -> [UInt16: [IPAddress]] {
     failedAt.filter { _, clients in
       clients.values.count { now - $0 < Self.memory } == Self.fewest && clients.values.contains { now - $0 < time }
     }.mapValues { $0.keys.sorted() }

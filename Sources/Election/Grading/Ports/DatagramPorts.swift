@@ -13,6 +13,8 @@ struct DatagramPorts: Sendable {
   private static let pause: TimeSpan = .seconds(60)
   /// A port needs datagrams in so many different seconds, so that a scan does not make it count.
   private static let secondsNeeded: Int = 3
+  /// Those datagrams must follow each other within this time.
+  private static let longestGap: TimeSpan = .seconds(300)
 
   private var arrivals: [VIPPort: (count: Int, at: Instant)] = [:]
   private(set) var watched: [FirewallSurvey.Target] = []
@@ -26,7 +28,9 @@ struct DatagramPorts: Sendable {
     for port in reached where arrivals[port].map({ now - $0.at >= .seconds(1) }) ?? true {
       arrivals[port] = (min((arrivals[port]?.count ?? 0) + 1, Self.secondsNeeded), now)
     }
-    arrivals = arrivals.filter { now - $0.value.at < Self.lifetime }
+    arrivals = arrivals.filter {
+      now - $0.value.at < ($0.value.count == Self.secondsNeeded ? Self.lifetime : Self.longestGap)
+    }
     watched = Array(
       targets.filter { target in
         target.port.port.isUDP && !(isUsed(target.port) && now - (arrivals[target.port]?.at ?? now) < Self.pause)

@@ -12,7 +12,10 @@ package struct DroppedPorts: Sendable {
 
   /// A change of the firewalls reaches the members' reports within this time of each other.
   package static let dropDelay: TimeSpan = .seconds(3)
+  /// The use of a UDP port outlasts the member that has seen it by this time.
+  private static let useLifetime: TimeSpan = .seconds(3_600)
 
+  private var usedAt: [VIPPort: Instant] = [:]
   private var droppedSince: [Drop: Instant] = [:]
   /// By member: the drops that have lasted.
   package private(set) var drops: [NodeName: Set<VIPPort>] = [:]
@@ -37,7 +40,8 @@ package struct DroppedPorts: Sendable {
     let known: [NodeName: [VIPPort]] = sights.compactMapValues(\.droppedPorts).filter { alike.contains($0.key) }
     admitted = Set(sights.filter { alike.contains($0.key) }.flatMap { $0.value.admittedPorts ?? [] })
     let before: [Drop: Instant] = exchange(&droppedSince, with: [:])
-    (drops, unusedDrops, self.unused) = ([:], [:], unused.union(Self.idle(sights, alike: alike)))
+    let idle: Set<VIPPort> = idle(among: sights.filter { alike.contains($0.key) }.map(\.value), now: now)
+    (drops, unusedDrops, self.unused) = ([:], [:], unused.union(idle))
     for (member, ports) in known {
       for drop in ports.map({ Drop(member: member, port: $0) })
       where admitted.contains(drop.port) || known.count == 1 && before[drop] != nil {
@@ -65,14 +69,16 @@ package struct DroppedPorts: Sendable {
     }
   }
 
-  /// The dropped UDP ports at which no member has received datagrams.
-  private static func idle(_ sights: [NodeName: NetworkSights], alike: Set<NodeName>) -> Set<VIPPort> {
-    let all: [NetworkSights] = sights.filter { alike.contains($0.key) }.map(\.value)
-    return Set(all.flatMap { $0.idlePorts ?? [] }).filter { port in
-      all.allSatisfy {
-        $0.idlePorts?.contains(port) == true || !(($0.admittedPorts ?? []) + ($0.droppedPorts ?? [])).contains(port)
+  /// The UDP ports at which no member has received datagrams.
+  private mutating func idle(among all: [NetworkSights], now: Instant) -> Set<VIPPort> {
+    for seen in all {
+      for port in (seen.admittedPorts ?? []) + (seen.droppedPorts ?? [])
+      where port.port.isUDP && seen.idlePorts?.contains(port) != true {
+        usedAt[port] = now
       }
     }
+    usedAt = usedAt.filter { now - $0.value < Self.useLifetime }
+    return Set(all.flatMap { $0.idlePorts ?? [] }).subtracting(usedAt.keys)
   }
 
   /// By member, also if they have not lasted yet.

@@ -49,10 +49,4 @@ package struct FirewallSurvey: Sendable {
   package func surelyAdmits(_ ports: [VIPPort]) -> Bool {
     admitted.isSuperset(of: ports) && unknown.isDisjoint(with: ports)
   }
-
-  /// Another member fails clients of this VIP, and these rules would drop all of them too.
-  func dropsAllClients(of vip: String) -> Bool {
-    let asked: Set<FailingClient> = question.clients.filter { $0.port.vip == vip }
-    return !asked.isEmpty && asked.isSubset(of: droppedClients)
-  }
 }

@@ -12,6 +12,8 @@ struct PortGrader {
   let survey: FirewallSurvey?
   /// See `ClientGrader.lockedOut`.
   let lockedOut: [FailingClient]
+  /// Another member's rules close a port of these to failing clients, and this member's would drop those clients too.
+  let refusedVIPs: Set<String>
   let hasListenerClients: Bool
 
   func grade(_ vip: VIPConfiguration, isHeld: Bool, into facts: inout CheckFacts) {
@@ -21,7 +23,7 @@ struct PortGrader {
     let listens: Bool = !vip.requiredPorts.isEmpty || served.isSubset(of: witnesses.own.listening)
     gradeProbes(of: vip, at: served.union(listenerPorts(of: vip)), isHeld: isHeld, into: &facts)
     if let survey { gradeRules(of: vip, survey, isHeld: isHeld, into: &facts) }
-    if !listens || survey?.dropsAllClients(of: vip.name) == true { facts.good.remove(.ports) }
+    if !listens || refusedVIPs.contains(vip.name) { facts.good.remove(.ports) }
     // This member then takes no VIP from a deaf holder for its ports either.
     if plan.paths != .act, facts.faults[.ports] == nil, facts.good.contains(.ports) { facts.advisory.insert(.ports) }
   }
@@ -56,7 +58,7 @@ struct PortGrader {
     let evidence: Evidence = evidence(of: drops, at: vip)
     // The move would end the connections that the rules still let pass.
     let isCostly: Bool =
-      evidence != .failingStrangers && (isService || vip.handover == .resets)
+      (isService || vip.handover == .resets)
       && drops.contains { survey.drops[$0] == false } && (!vip.needsBalancer || hasListenerClients)
     let acts: Bool = evidence.authority(in: Evidence.Situation(isHolder: isHeld, hasHint: true)).acts
     // A member that hears the others again must not hand over for rules that it has not read anew.
