@@ -151,9 +151,11 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
     tuple->ipv4.dport = segment.target_port;
   }
   __u64 handover = word(slot, is_open ? AFLOAT_GATE_PASS : AFLOAT_GATE_RELAY);
-  // The previous holder would refuse the responses, because its NAT has not seen this segment.
-  if (is_open && direction == OUTPUT) {
-    if (is_reply_by_nat(packet, tuple, is_v6)) note_forwarded(tuple, is_v6, handover);
+  if (direction == OUTPUT) {
+    // A holder claims the flows that it routes, because the previous holder's NAT misses these segments. Its own segments without
+    // a socket, as in TIME_WAIT, must not crowd them out. A previous holder's connection stays here if the VIP comes back.
+    int stays = is_open ? packet->ingress_ifindex != 0 : is_reply_by_nat(packet, tuple, is_v6);
+    if (stays) note_forwarded(tuple, is_v6, is_open ? handover : any_handover);
     return pass();
   }
   // With an ACK it answers a connection from here, which has no socket at this address if its source was translated.
@@ -163,11 +165,9 @@ static __always_inline int judge_segment(struct __sk_buff *packet, __u32 at, enu
   }
   // Where nobody listens any more an opening would be refused.
   if (is_opening) return state_of(packet, tuple, is_v6) ? pass() : otherwise;
-  // This connection stays here if the VIP comes back.
-  if (!is_open && direction == OUTPUT && is_reply_by_nat(packet, tuple, is_v6)) note_forwarded(tuple, is_v6, any_handover);
   // What comes by lo comes from here. What has a tag is judged again on its VLAN's interface, where the previous holder is. What
   // is for another host (a switch floods, and this interface listens to all) is none of ours.
-  int may_forward = direction == INPUT && packet->ifindex != 1 && !packet->vlan_present && packet->pkt_type == packet_host &&
+  int may_forward = packet->ifindex != 1 && !packet->vlan_present && packet->pkt_type == packet_host &&
                     (is_open || (is_before(handover) && at == ETH_HLEN + (is_v6 ? 40 : 20)));
   if (!may_forward && !is_early) return pass();
   __u32 state = state_of(packet, tuple, is_v6);
