@@ -28,7 +28,8 @@ struct VirtualRoute {
   }
 
   private init?(_ line: Directive, _ options: [String: String]) {
-    (self.line, gateway, interface) = (line, options["via"].flatMap { IPAddress($0) }, options["interface"])
+    let gateway: IPAddress? = options["via"].flatMap { IPAddress($0) }
+    let interface: String? = options["interface"]
     let source: IPAddress? = options["source"].flatMap { IPAddress($0) }
     let table: String? = options["table"].flatMap { $0 == "main" ? nil : $0 }
     var destination: String = options["to"] ?? ""
@@ -41,6 +42,7 @@ struct VirtualRoute {
       }), interface.map({ $0.isMade(of: "._-") && $0.count <= 15 }) ?? true,
       UInt32(options["metric"] ?? "0") != nil, UInt32(table ?? "1") ?? 0 > 0
     else { return nil }
+    (self.line, self.gateway, self.interface) = (line, gateway, interface)
     entry = .map(
       Mapping([
         "to": .text(network.description), "via": gateway.map { .text($0.description) },
