@@ -17,7 +17,7 @@ def wait_for_copies(standby, count):
 
 
 def test_the_guide_for_gateways(world, guide):
-    world.packages = ["conntrackd", "nftables", "keepalived"]
+    world.packages = ["conntrackd", "nftables"]
     n1, n2 = world.boot_lan("n1", "n2", clients=2, second=True)
     outside = Outside(world.lan, world.lan.clients[1])
     world.client.run("ip", "route", "add", "default", "via", VIP)
