@@ -42,29 +42,46 @@ int afloat_netlink_change_route(struct afloat_netlink *connection, int adds, con
   return afloat_netlink_request(connection, message, code);
 }
 
-static int remove_if_of_vip(struct nl_msg *route, void *connection) {
+struct sweep {
+  struct afloat_netlink *connection;
+  int removed;
+};
+
+static int remove_if_of_vip(struct nl_msg *route, void *context) {
+  struct sweep *sweep = context;
   struct nlmsghdr *head = nlmsg_hdr(route);
   struct rtmsg *body = nlmsg_data(head);
   if (head->nlmsg_type != RTM_NEWROUTE || body->rtm_protocol != AFLOAT_VIP_ROUTE_PROTOCOL) return NL_SKIP;
   // The kernel lists states such as `linkdown`, but refuses them in a request.
   body->rtm_flags = 0;
   struct nl_msg *request = nlmsg_alloc_simple(RTM_DELROUTE, 0);
-  if (request) afloat_netlink_request(connection, request, nlmsg_append(request, body, (size_t)nlmsg_datalen(head), NLMSG_ALIGNTO));
+  if (!request) return NL_STOP;
+  int code = nlmsg_append(request, body, (size_t)nlmsg_datalen(head), NLMSG_ALIGNTO);
+  if (!afloat_netlink_request(sweep->connection, request, code)) sweep->removed++;
   return NL_OK;
 }
 
+// Returns the number of removed routes.
+static int sweep_vip_routes(struct afloat_netlink *connection, uint8_t family) {
+  struct nl_sock *socket = nl_socket_alloc();
+  if (!socket) return 0;
+  struct sweep sweep = {connection, 0};
+  struct rtmsg body = {.rtm_family = family, .rtm_protocol = AFLOAT_VIP_ROUTE_PROTOCOL};
+  int on = 1, code = nl_connect(socket, NETLINK_ROUTE);
+  // With this option the kernel lists only that protocol. A router may have a million other routes.
+  if (code >= 0) setsockopt(nl_socket_get_fd(socket), SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof on);
+  if (code >= 0) code = nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, remove_if_of_vip, &sweep);
+  if (code >= 0) code = nl_send_simple(socket, RTM_GETROUTE, NLM_F_DUMP, &body, sizeof body);
+  if (code >= 0) nl_recvmsgs_default(socket);
+  nl_socket_free(socket);
+  return sweep.removed;
+}
+
 void afloat_netlink_remove_vip_routes(struct afloat_netlink *connection) {
-  for (int is_v6 = 0; is_v6 < 2; is_v6++) {
-    struct nl_sock *socket = nl_socket_alloc();
-    if (!socket) return;
-    struct rtmsg body = {.rtm_family = is_v6 ? AF_INET6 : AF_INET, .rtm_protocol = AFLOAT_VIP_ROUTE_PROTOCOL};
-    int on = 1, code = nl_connect(socket, NETLINK_ROUTE);
-    // With this option the kernel lists only that protocol. A router may have a million other routes.
-    if (code >= 0) setsockopt(nl_socket_get_fd(socket), SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof on);
-    if (code >= 0) code = nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, remove_if_of_vip, connection);
-    if (code >= 0) code = nl_send_simple(socket, RTM_GETROUTE, NLM_F_DUMP, &body, sizeof body);
-    if (code >= 0) nl_recvmsgs_default(socket);
-    nl_socket_free(socket);
+  // A list can skip entries while others are removed. Routes that all sweeps miss stay.
+  enum { most_sweeps = 16 };
+  for (int count = 0; count < most_sweeps; count++) {
+    if (sweep_vip_routes(connection, AF_INET) + sweep_vip_routes(connection, AF_INET6) == 0) return;
   }
 }
 

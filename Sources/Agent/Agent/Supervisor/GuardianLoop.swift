@@ -124,6 +124,7 @@ final class GuardianLoop {
       gate?.deadlines?.shutAll()
       var ignored = GuardianReport()
       removeAddresses(&ignored)
+      removeRoutes()
     }
     scheduleWakeUp(Clock.monotonic)
   }
@@ -154,7 +155,7 @@ final class GuardianLoop {
       removeAllAddresses(start, &done)
       resign(for: ward.page, hung: hung, start, &done)
     }
-    if configuration.vips.contains(where: { !$0.routes.isEmpty }) { MovingRoute.removeAll(on: netlink) }
+    removeRoutes()
     timer.arm(at: .distantFuture)
     report(.electorGone(done))
   }
@@ -178,6 +179,10 @@ final class GuardianLoop {
     for address in addresses {
       do { try netlink.remove(address) } catch { done.failures.append("\(error)") }
     }
+  }
+
+  private func removeRoutes() {
+    if configuration.vips.contains(where: { !$0.routes.isEmpty }) { MovingRoute.removeAll(on: netlink) }
   }
 
   private func resign(for page: ElectorPageMemory, hung: Bool, _ start: Instant, _ done: inout GuardianReport) {
