@@ -23,15 +23,23 @@ extension Hands {
   func addRoutes(of vip: VIPIndex) {
     guard held[vip.value] != nil, let configuration = names.vips[vip.value] else { return }
     var refusal: String?
-    // A route to a link may be the way to another route's gateway.
-    for hasGateway in [false, true] {
-      for route in configuration.routes where (route.gateway != nil) == hasGateway {
-        guard let cause: String = add(route) else { continue }
-        refusal = refusal ?? "cannot add the route to \(route.destination) of VIP \(configuration.name): \(cause)"
-      }
+    for route in Self.linksFirst(configuration.routes) {
+      guard let cause: String = add(route) else { continue }
+      refusal = refusal ?? "cannot add the route to \(route.destination) of VIP \(configuration.name): \(cause)"
     }
     let since: Instant = movingRoutes.refusals[vip.value]?.since ?? Clock.monotonic
     movingRoutes.refusals[vip.value] = refusal.map { ($0, since) }
+  }
+
+  /// The group's other routes may need the new addresses. The kernel has dropped them if those addresses were kept before.
+  func addRoutes(afterGaining vip: VIPIndex, _ configuration: VIPConfiguration) {
+    // The forms without a source go first, since IPv6 takes them for the same routes.
+    if configuration.routes.contains(where: { $0.source != nil }) { removeUnusedRoutes() }
+    addRoutes(of: vip)
+    guard let group: String = configuration.group else { return }
+    for slot in held.indices where held[slot] != nil && slot != vip.value && names.vips[slot]?.group == group {
+      addRoutes(of: VIPIndex(slot))
+    }
   }
 
   func retryRefusedRoutes() {
@@ -45,16 +53,38 @@ extension Hands {
     let slots: [Int] = names.vips.indices.filter { held[$0] != nil || connections[$0].kept != nil }
     let groups: Set<String> = Set(slots.compactMap { names.vips[$0]?.group })
     var unused: Set<MovingRoute> = movingRoutes.added
-    for case (let slot, let vip?) in names.vips.enumerated()
-    where !vip.routes.isEmpty && (slots.contains(slot) || vip.group.map(groups.contains) == true) {
-      unused.subtract(vip.routes.compactMap(resolved))
+    var kept: [VIPRoute] = []
+    for slot in names.vips.indices {
+      guard let vip: VIPConfiguration = names.vips[slot], !vip.routes.isEmpty else { continue }
+      if held[slot] != nil {
+        unused.subtract(vip.routes.compactMap { resolved($0) })
+      } else if connections[slot].kept != nil || groups.contains(where: { $0 == vip.group }) {
+        kept += vip.routes
+      }
     }
+    unused.subtract(kept.compactMap { resolved(withoutVIPSource($0)) })
     for route in unused {
       do throws(SystemError) {
         try route.set(exists: false, on: netlink)
         movingRoutes.added.remove(route)
       } catch { reporter.warn("\(error)") }
     }
+    for route in Self.linksFirst(kept) {
+      if let removed: MovingRoute = resolved(route), unused.contains(removed) { _ = add(withoutVIPSource(route)) }
+    }
+  }
+
+  /// A previous holder's gate drops new connections from a VIP, such as health checks. Kept connections have their source already.
+  private func withoutVIPSource(_ route: VIPRoute) -> VIPRoute {
+    guard let source: IPAddress = route.source, isVIP(source) else { return route }
+    var changed: VIPRoute = route
+    changed.source = nil
+    return changed
+  }
+
+  /// A route to a link may be the way to another route's gateway.
+  private static func linksFirst(_ routes: [VIPRoute]) -> [VIPRoute] {
+    routes.filter { $0.gateway == nil } + routes.filter { $0.gateway != nil }
   }
 
   /// Returns the cause of a refusal.

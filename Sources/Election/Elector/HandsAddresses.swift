@@ -43,8 +43,7 @@ extension Hands {
         try add(address)
         added.append(address)
       }
-      retryRefusedRoutes()
-      addRoutes(of: vip)
+      addRoutes(afterGaining: vip, configuration)
       addressFaults[vip.value] = nil
       tellNode(.command(.addressResult(vip, ok: true)))
     } catch {

@@ -73,7 +73,8 @@ def test_flows_and_routes_move_with_a_gateway_but_a_containers_flow_stays(stage)
         waiting.push()
         contained.request()
         contained.push()
-    assert f"default via {ROUTER}" in old.host.run("ip", "route").stdout
+    # New connections of the previous holder must not come from the VIP, which its gate would drop.
+    wait_for_routes(old, [route.replace(f" src {OUTER}", "") for route in ROUTES])
 
     # The previous holder lets go without its NAT entries, and the flows do not need it.
     clear_conntrack(old.host)
