@@ -82,6 +82,27 @@ def test_a_node_with_a_full_state_disk_is_drained_and_records_that_later(stage):
 
 
 @pytest.mark.slow
+def test_a_drain_that_the_disk_has_lost_ends_after_a_reboot_but_not_after_a_restart(stage):
+    cluster = stage.cluster(nodes=2)
+    one, other = cluster.agents
+
+    def start_without_the_drain(*prefix):
+        one.stop()
+        for name in "intents", "drained-in-boot":
+            os.remove(os.path.join(one.directory, "state", name))
+        one.start(*prefix)
+
+    cluster.give_time_to_settle()
+    assert other.afloat("drain", one.name, "--until-reboot").returncode == 0
+    start_without_the_drain()
+    wait_until(lambda: one.query("drains"), 20, "the peer's drain")
+    time.sleep(3)
+    assert one.query("drains") and other.query("drains")
+    start_without_the_drain("unshare", "--time", f"--boottime=-{int(time.clock_gettime(time.CLOCK_BOOTTIME))}")
+    wait_until(lambda: other.query("drains") == [], 20, "the end of the drain")
+
+
+@pytest.mark.slow
 def test_a_node_with_a_hung_state_disk_is_drained(stage, tmp_path):
     cluster = stage.cluster(nodes=2, start=False)
     one, other = cluster.agents

@@ -63,6 +63,22 @@ extension DrainTracker {
     }
   }
 
+  /// A full or hung disk loses the drain in the reboot, and a peer brings it back. Its age needs no agreement of the clocks.
+  func endDrainOfEarlierBoot(_ now: Instant) {
+    guard let arrived = arrivedDrain else { return }
+    let (node, overrides): (NodeName, OverrideStore) = (plan.node, cluster.overrides)
+    let isOver: Bool = cluster.drainClock.elapsed(of: node, now: now).nanoseconds > Clock.boot.nanoseconds
+    if isOver || now >= arrived.until { arrivedDrain = nil }
+    guard isOver else { return }
+    let drain: DrainIntent = arrived.drain
+    Task {
+      _ = try? await overrides.update { intents in
+        guard intents.drain(of: node) == drain else { return }
+        try intents.setDrain(drain.afterReboot, of: node, author: node)
+      }
+    }
+  }
+
   static func note(_ drain: DrainIntent, _ boot: DrainBoot, _ controls: any NodeControls) {
     guard drain.untilReboot else { return }
     boot.disk.async {

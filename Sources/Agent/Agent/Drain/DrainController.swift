@@ -35,16 +35,17 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
 
   func decideDrain(_ request: APIDrainRequest, _ change: DrainChange) async throws -> APIDrainAnswer {
     let node = try member(request.node)
-    // A server with only a kept key has no clients.
     let isKept: Bool = view.registry?.keptServer(node) != nil
     let warnings: [String] =
-      drain(of: node) != nil || isKept
+      drain(of: node) != nil
       ? [] : try await admitDrain(of: node, from: change.origin, isForced: change.isForced)
     let existing: DrainIntent? = drain(of: node)
     let intent: DrainIntent = try makeIntent(change, node: node, existing: existing)
     var steps: [String] = existing.map { notes(on: change, node: node, before: $0, after: intent) } ?? []
     steps +=
-      isKept ? ["\(node) is cut off, and stays drained if it returns"] : expectedSteps(of: node, for: change.origin)
+      isKept
+      ? ["\(node) is cut off; if it returns, it is drained, and counts towards cluster.max_draining"]
+      : expectedSteps(of: node, for: change.origin)
     steps += warnings.prefix(Self.maximumWarningCount).map { "warning: \($0)" }
     if case let rest = warnings.count - Self.maximumWarningCount, rest > 0 {
       steps.append("and \(DrainProgress.count(rest, "more warning"))")
@@ -80,6 +81,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   func admitDrain(of node: NodeName, from origin: NodeName, isForced: Bool = false) async throws -> [String] {
     var judge: RiskJudge = RiskJudge(.drain, isForced: isForced, subject: "cannot drain \(node)")
     judge.isOnServer = view.isServer(origin)
+    if let registry = view.registry, registry.keptServer(node) != nil {
+      return try judge.judge(registry.risks(ofDrain: node, from: origin))
+    }
     if let registry = view.registry, registry.isServer(node) {
       var forecast: Forecast = Forecast(view)
       forecast.drain(node)
@@ -127,7 +131,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     await tracker.expectEnd(of: node, cause: cause)
     defer { Task { await tracker.expectEnd(of: node, cause: nil) } }
     guard only == nil || only == drain(of: node) else { return [] }
-    return try await record(drain: nil, of: node)
+    return try await record(drain: nil, of: node, replacing: only)
   }
 
   /// After a drain, the balancer checks the node's servers anew. A healthy server passes within milliseconds.
@@ -228,12 +232,16 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   }
 
   /// Records a drain, or its end, in the document that keeps it. Returns the members that have not confirmed.
-  private func record(drain intent: DrainIntent?, of node: NodeName) async throws -> [Unconfirmed] {
+  /// A member's drain is written again if a peer has changed it meanwhile, unless it then differs from `only`.
+  private func record(drain intent: DrainIntent?, of node: NodeName, replacing only: DrainIntent? = nil) async throws
+    -> [Unconfirmed]
+  {
     if let registry = view.registry, registry.isServer(node) || registry.keptServer(node) != nil {
       return await registry.setDrain(intent, of: node)()
     }
-    return try await cluster.overrides.record(.drain(of: node)) { [author = plan.node] in
-      try $0.setDrain(intent, of: node, author: author)
+    return try await cluster.overrides.record(.drain(of: node)) { [author = plan.node] intents in
+      guard only == nil || intents.drain(of: node) == only else { return }
+      try intents.setDrain(intent, of: node, author: author)
     }
   }
 

@@ -40,6 +40,8 @@ actor DrainTracker: AgentPart, ClusterReading {
   var formerMembersSeen: Set<NodeName> = []
   /// Since when all members that are there have said so of a node with a drain.
   var formerMembersSince: [NodeName: Instant] = [:]
+  /// This node's own drain for a reboot, from its arrival until the peers have told its age.
+  var arrivedDrain: (drain: DrainIntent, until: Instant)?
   let startedAt = Clock.monotonic
   var ending = EndingOfConnections()
   private var requests: RequestWait
@@ -76,6 +78,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     cluster.update { $0.drainClock.follow(drains, now: now) }
     sendOrders(intents, drains, zone: zone, now)
     noteChanges(drains)
+    endDrainOfEarlierBoot(now)
     followHandovers(drains[plan.node], now)
     endWhatIsLeft(drains, now)
     endDrainsOfFormerMembers(intents, now)
@@ -163,6 +166,9 @@ actor DrainTracker: AgentPart, ClusterReading {
     if drains[plan.node] != nil, before[plan.node] == nil, !isStopping { requests.begin() }
     controls.setDraining(drains[plan.node] != nil, for: .order)
     if let drain = drains[plan.node] { Self.note(drain, boot, controls) }
+    if let drain = drains[plan.node], drain.untilReboot, before[plan.node] == nil {
+      arrivedDrain = (drain: drain, until: Clock.monotonic + DrainClock.patience)
+    }
     for (node, drain) in drains.sorted(by: { $0.key < $1.key }) where before[node] == nil {
       controls.record("draining", subject: node.text, cause: drain.causeOfStart)
     }

@@ -55,6 +55,8 @@ extension ZoneCore {
   }
 
   func risks(ofDrain node: NodeName, from origin: NodeName) -> [Risk] {
+    // A server with only a kept key serves nobody, so only a doubt about that objects. It may have returned behind a partition.
+    if keptServer(node) != nil, isolation == nil { return risks(ofKeptServer: node) }
     let servers: [ServerRecord] =
       zone.desk.counted.filter { $0.name != node } + [zone.register[node]].compactMap(\.self)
     var admission: ServerAdmission = ServerAdmission(

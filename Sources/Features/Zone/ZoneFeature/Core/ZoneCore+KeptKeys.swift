@@ -14,6 +14,25 @@ extension ZoneCore {
     return register.keptRecord(of: node).map { KeptServer(labels: $0.labels.value, drain: $0.drain.value) }
   }
 
+  /// A pool may name the server's last address in the file. That entry belongs to no node now, so the drain would miss it.
+  func risks(ofKeptServer node: NodeName) -> [Risk] {
+    guard let address: IPAddress = zone.register.keptRecord(of: node)?.kept?.address else { return [] }
+    let pools: [PoolConfiguration] = plan.balancer?.pools ?? []
+    let states: [ServerName: ServerIntent] = intents.servers(in: pools)
+    var found: [Risk] = []
+    for pool in pools {
+      for server in pool.servers where server.member == nil && server.endpoint.address == address {
+        guard states[ServerName(pool: pool.name, server: server.name)] != ServerIntent.maint else { continue }
+        let name: String = "\(pool.name)/\(server.name)"
+        found.append(
+          Risk(
+            .memberUnaware, "it is cut off, and \(name) would still send clients to its last address",
+            remedy: "first run afloat server \(name) maint"))
+      }
+    }
+    return found
+  }
+
   /// A new machine must not inherit the states and weights of a name that has no key any more.
   func endOrders(of names: [NodeName]) async throws {
     let register: ZoneRegister = zone.register
