@@ -1,5 +1,6 @@
 // The member's checks behind a lock, because their collectors run on several threads. Each call gets a current view of the cluster.
 
+internal import APIModel
 internal import AgentKit
 internal import Control
 internal import Grading
