@@ -13,6 +13,7 @@ from lab.measure import Traffic
 from lab.pki import replace
 
 HAPROXY = "listen web\n mode http\n bind *:80\n timeout client 1s\n timeout server 5s\n timeout connect 5s\n server b {}\n"
+# This network has the address by which Afloat finds the default route. The members without it must keep their VIPs.
 ROUTES = "virtual_routes {\n  203.0.113.0/24 via 192.0.2.1\n }"
 
 

@@ -56,7 +56,7 @@ final class PathCollector: AgentPart, ClusterReading {
         let route: DefaultRoute? = DefaultRoute(from: address, netlink)
         return PathSurvey.Route(
           exists: route != nil || !DefaultRoute.isMissing(from: address), interface: route?.interface,
-          gateway: route?.gateway)
+          gateway: route?.gateway, targets: DefaultRoute.targets(address.family))
       }
     }
     var results: PathResults = PathResults()

@@ -33,9 +33,11 @@ package struct PathSurvey: Sendable {
     let exists: Bool
     let interface: UInt32?
     let gateway: IPAddress?
+    /// The distant addresses that the kernel was asked about. Any route to one of them looks like a default route.
+    let targets: [IPAddress]
 
-    package init(exists: Bool, interface: UInt32?, gateway: IPAddress?) {
-      (self.exists, self.interface, self.gateway) = (exists, interface, gateway)
+    package init(exists: Bool, interface: UInt32?, gateway: IPAddress?, targets: [IPAddress] = []) {
+      (self.exists, self.interface, self.gateway, self.targets) = (exists, interface, gateway, targets)
     }
   }
 
@@ -73,7 +75,7 @@ package struct PathSurvey: Sendable {
         var way: Way = Way(family: family, link: link.index)
         // With a default route through another interface, the VIP's clients are probably on its own link.
         if route.interface ?? way.link == way.link {
-          if Self.needsRoute(vip, address, link, plan) {
+          if Self.needsRoute(vip, address, link, plan), !Self.movesWithVIP(route, plan) {
             way.hasRoute = route.exists
           }
           way.gateway = route.gateway.flatMap { floating.contains($0) || link.source(for: $0) == nil ? nil : $0 }
@@ -96,16 +98,19 @@ package struct PathSurvey: Sendable {
   }
 
   /// BGP routers may offer specific routes only, and direct servers respond themselves. Without an address in the VIP's subnet,
-  /// a node may have the route only while it holds the VIP. The same is true if a VIP's `routes` has the default route.
+  /// a node may have the route only while it holds the VIP.
   private static func needsRoute(_ vip: VIPConfiguration, _ address: IPAddress, _ link: Link, _ plan: CheckPlan)
     -> Bool
   {
     let isProxied: Bool = plan.balancer?.listeners.contains { $0.receives(at: vip) } ?? false
-    let movesWithVIP: Bool = plan.cluster.vips.flatMap(\.routes).contains {
-      $0.destination.length == 0 && $0.destination.address.family == address.family
-    }
-    return !movesWithVIP && vip.announcement != .bgp
+    return vip.announcement != .bgp
       && (isProxied || vip.servers.areSteered || vip.steering?.hasDirectListeners != true)
       && (vip.announcement != .arp || link.contains(address))
+  }
+
+  /// Only the holder of a VIP has its `routes`, so the other members would fail the check.
+  private static func movesWithVIP(_ route: Route, _ plan: CheckPlan) -> Bool {
+    let networks: [AddressPrefix] = plan.cluster.vips.flatMap(\.routes).map(\.destination)
+    return networks.contains { network in route.targets.contains { network.contains($0) } }
   }
 }
