@@ -45,7 +45,8 @@ struct ChecksOracle {
       world.outage == nil || world.servesAll(former) && world.outage?.member == target && world.outage?.kind != .deaf
       || (0..<world.story.memberCount).contains { world.servesAll($0) && !world.has(.deaf, $0) }
         && rulesAge >= Self.rulesTime + Self.settlingTime
-    return isChoice && shutsOut(target, world) ? "\(move), whose own observations show that it cannot serve" : nil
+    return isChoice && shutsOut(target, after: former, world)
+      ? "\(move), whose own observations show that it cannot serve" : nil
   }
 
   private func mayAct(on member: Int, _ world: ChecksWorld) -> Bool {
@@ -58,13 +59,14 @@ struct ChecksOracle {
     return failsVisibly(member, world) && (world.story.clientCount > 1 || hasHint)
   }
 
-  private func shutsOut(_ member: Int, _ world: ChecksWorld) -> Bool {
+  private func shutsOut(_ member: Int, after former: Int, _ world: ChecksWorld) -> Bool {
     let dropsWeb: Bool =
       world.surelyDrops(.web, on: member)
       || world.outage == nil && world.drops(at: .input, .web, from: .client(1), on: member)
+        && (world.story.interlude == .none || world.story.clientCount > 1)
         && failedHolders.contains { $0 != member && world.failsWeb($0) && failsVisibly($0, world) }
     return !world.passesFrames(member) || world.story.clientCount > 0 && dropsWeb
-      || world.story.datagrams == .used && world.surelyDrops(.udp, on: member)
+      || world.story.datagrams == .used && world.surelyDrops(.udp, on: member) && !world.surelyDrops(.udp, on: former)
   }
 
   /// The reason why clients may still fail at the deadline, or nil if the VIP had to move.
@@ -87,11 +89,14 @@ struct ChecksOracle {
       if world.story.clientCount == 1 { return "one stranger fails" }
       return world.datagramFate(on: holder) ?? .unseen == .unseen ? nil : "strangers fail beside a port with clients"
     }
+    if !isSure, hidesSome(holder, world) { return "a served client stays away, so the others may be banned" }
     if failedHolders.count > 1 { return "the clients have failed on two members" }
     // No member probes a VIP on the second network, and a deaf one probes nothing.
     let isProbed: Bool = world.hasOpaqueRule(.web, on: holder) && !world.story.isGroup && world.outage == nil
     return world.story.clientCount > 1 || isSure || isProbed ? nil : "one client fails without a hint"
   }
+
+  private func hidesSome(_ member: Int, _ world: ChecksWorld) -> Bool { world.webFates(on: member).contains(.unseen) }
 
   /// One bit cannot rank two members that drop different ports, and a member without a verdict on its ports beats nobody.
   private func isInDoubt(_ member: Int, _ world: ChecksWorld) -> Bool {
@@ -111,7 +116,7 @@ struct ChecksOracle {
     let members: Range<Int> = 0..<world.story.memberCount
     let hasWebWitness: Bool =
       world.failsWeb(holder) && world.webFates(on: holder).contains { $0 != .unseen }
-      && (world.story.interlude == .none
+      && (world.story.interlude == .none && !hidesSome(holder, world)
         || world.story.namesPorts && world.surelyDrops(.web, on: holder)
           && members.contains { !world.surelyDrops(.web, on: $0) })
     return !hasWebWitness

@@ -134,10 +134,12 @@ package struct ChecksSimulation: ~Copyable {
     if isVisible, isOK {
       if !oracle.mayStayOK(holder, world) { fail("TOLD: clients fail on n\(holder + 1), and the status is OK") }
       let warns: Bool = !agents[holder].checks.warnings.isEmpty
-      if !warns, world.failsWeb(holder), story.clientCount > 1, world.webFates(on: holder).last != .unseen {
+      if !warns, story.interlude != .none, world.failsWeb(holder), story.clientCount > 1,
+        world.webFates(on: holder).last != .unseen
+      {
         fail("TOLD: strangers fail on n\(holder + 1) without a warning")
       }
-      counted.insert("status OK: strangers or datagrams fail, \(warns ? "with" : "without") a warning")
+      counted.insert("status OK: failures look harmless, \(warns ? "with" : "without") a warning")
     }
     for agent in living {
       for row in agent.checks.evidence where !oracle.isTrue(row, of: agent.host, world) {
