@@ -95,11 +95,11 @@ def test_a_drain_that_the_disk_has_lost_ends_after_a_reboot_but_not_after_a_rest
     cluster.give_time_to_settle()
     assert other.afloat("drain", one.name, "--until-reboot").returncode == 0
     start_without_the_drain()
-    wait_until(lambda: one.query("drains"), 20, "the peer's drain")
+    wait_until(lambda: (one.query("status") or {}).get("drains"), 20, "the peer's drain")
     time.sleep(3)
-    assert one.query("drains") and other.query("drains")
+    assert one.query("status")["drains"] and other.query("status")["drains"]
     start_without_the_drain("unshare", "--time", f"--boottime=-{int(time.clock_gettime(time.CLOCK_BOOTTIME))}")
-    wait_until(lambda: other.query("drains") == [], 20, "the end of the drain")
+    wait_until(lambda: other.query("status")["drains"] == [], 20, "the end of the drain")
 
 
 @pytest.mark.slow
