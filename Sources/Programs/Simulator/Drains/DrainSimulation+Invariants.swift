@@ -69,8 +69,8 @@ extension DrainSimulation {
         texts += [run.remedy] + run.record.targets.filter { $0.phase == .failed }.compactMap(\.cause)
       }
       return texts.flatMap { text in
-        text.split(separator: "`", omittingEmptySubsequences: false).enumerated().filter { $0.offset % 2 == 1 }.map {
-          (member, String($0.element))
+        text.split(separator: "`", omittingEmptySubsequences: false).filter { $0.starts(with: "afloat ") }.map {
+          (member, String($0))
         }
       }
     }

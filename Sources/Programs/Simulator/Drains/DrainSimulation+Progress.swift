@@ -40,6 +40,8 @@ extension DrainSimulation {
     let all: [DrainProgress.Member] = members.map { member in
       var report: DrainProgress.Report? = machines[index].uses[member].report
       if fault == .believesOldReports {
+        // A report from before the drain lists no server.
+        if report == nil { report = DrainProgress.Report(at: now, followsDrain: true, servers: []) }
         report?.at = now
         report?.sinceUnixNanoseconds = nil
       }
