@@ -23,6 +23,9 @@ def test_the_guide_for_gateways(world, guide):
     world.client.run("ip", "route", "add", "default", "via", VIP)
     guide.places = {"both gateways": [n1, n2]}
     guide.follow("Forward and copy the connections")
+    # A lab machine cannot write to its /proc/sys.
+    for machine in (n1, n2):
+        machine.host.run("sysctl", "-qp", str(machine.path("/etc/sysctl.d/gateway.conf")))
     guide.run("afloat init", n1)
     guide.set("profile: vm", n1, "cluster")
     guide.paste("group: gateway", n1)
