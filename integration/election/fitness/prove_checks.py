@@ -167,9 +167,10 @@ class Replay:
 
     def play(self) -> Story:
         self.cluster.start()
-        wait_until(self.cluster.agreed, 60, "a holder", every=0.5)
-        if self.cluster.holder() is not self.cluster.agents[0]:
-            wait_until(lambda: self.cluster.agents[0].afloat("move", "web", "n1").returncode == 0, 30, "the first holder", every=1)
+        first = self.cluster.agents[0]
+        wait_until(lambda: all(agent.holder() for agent in self.cluster.agents), 60, "a holder", every=0.5)
+        wait_until(lambda: first.holder() == first.name or first.afloat("move", "web", first.name).returncode == 0, 30,
+                   "the first holder", every=1)
         self.router.run("ping", "-c", "1", "-W", "1", self.vip, check=False)
         for source in CLIENTS[:self.story["clients"]]:
             self.repeat(partial(self.visit, "web", source), 1)
