@@ -53,6 +53,10 @@ extension ServerTable {
     if cause != .noneLeft { return Choice(server: -1, cause: cause) }
     cursor = cursor &+ 1 >= plan.serverCount ? 0 : cursor &+ 1
     var server = firstOpen(tried, load) { $0.isAvoided }
+    // A full server makes the request wait, as it would without the doubt, so that a doubt activates no backup.
+    for other in 0..<plan.serverCount where server < 0 && slots[other].isAvoided {
+      if !tried.contains(other) && isFull(other, load) { return Choice(server: -1, cause: .allFull) }
+    }
     if server < 0 { server = firstOpen(tried, load) { $0.availability == .up } }
     if server < 0 { server = firstOpen(tried, load) { $0.availability.isLastResort } }
     if server < 0 { return Choice(server: -1, cause: cause) }

@@ -57,6 +57,27 @@ private func choices(
     #expect(choices([.confirmed, .none, .none], backups: [2], tried: [1]) == [0])
   }
 
+  @Test func `makes a retry wait while it is full, although a backup is up`() {
+    let servers: [PlannedServer] = (0..<3).map {
+      PlannedServer(name: "s\($0)", maximumConnections: 1, isBackup: $0 == 2)
+    }
+    let plan = PoolPlan(pool: "app", servers: servers, algorithm: .roundRobin)
+    var table = ServerTable(plan: plan)
+    defer {
+      table.deallocate()
+      plan.deallocate()
+    }
+    for server in servers.indices { table.setAvailability(server, .up, now: at(0)) }
+    table.setDoubt(1, .suspected)
+    var tried = TriedServers()
+    _ = tried.insert(0)
+    let waiting: Choice = table.choose(clientKey: 0, tried: tried, now: at(0)) { $0 == 1 ? 1 : 0 }
+    #expect(waiting.cause == ChoiceCause.allFull)
+    _ = tried.insert(1)
+    let last: Choice = table.choose(clientKey: 0, tried: tried, now: at(0)) { $0 == 1 ? 1 : 0 }
+    #expect(last.server == 2)
+  }
+
   @Test func `serves again when the other servers go down`() {
     #expect(choices([.confirmed, .none], cookie: 0) { $0.setAvailability(1, .down, now: at(1)) } == [0])
   }
