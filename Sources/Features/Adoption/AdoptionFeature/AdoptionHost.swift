@@ -180,7 +180,7 @@ struct AdoptionHost {
     if report.keepalivedRuns || record.order.phase == .watching { report.foreignVIPs = Set(held.keys) }
     guard record.order.phase == .watching else { return report }
     let addresses = Set(vips.flatMap(\.addresses).map(\.address))
-    let routes: Set<AddressPrefix> = Set(vips.flatMap(\.routes).map(\.destination))
+    let routes: [VIPRoute] = vips.flatMap(\.routes)
     for process in daemons.parents {
       report.losses += KeepalivedDuties.losses(in: process.configuration, besides: addresses, routes: routes)
       if process.isInContainer {

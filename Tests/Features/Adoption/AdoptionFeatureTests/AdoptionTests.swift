@@ -89,9 +89,16 @@ import Testing
 
   @Test(arguments: [
     ("203.0.113.0/24 via 192.0.2.1", false), ("default via 192.0.2.1", false), ("to 203.0.113.0/25 dev eth0", true),
+    ("default via 192.0.2.1 table main", false), ("default via 192.0.2.1\ndefault via 192.0.2.2 table isp", true),
+    ("default via 192.0.2.1\ndefault via 192.0.2.2 metric 5", true), ("default via 2001:db8::1", true),
+    ("198.51.100.0/24 via 192.0.2.9", true), ("src 192.0.2.1 to 192.0.2.9 dev eth0", false),
+    ("203.0.113.0/24 dev eth0 table 7", true), ("2001:db8::/32 dev eth0", true),
+    ("2001:db8::/32 dev eth0 table 7", false), ("2001:db8::/32 dev eth0 table isp", false),
   ])
   func `a virtual route is a loss unless a VIP has it`(line: String, isLost: Bool) {
-    let routes = Set(["203.0.113.0/24", "0.0.0.0/0"].compactMap { AddressPrefix($0) })
+    let networks: [String] = ["2001:db8::/32", "203.0.113.0/24", "0.0.0.0/0", "192.0.2.9/32"]
+    var routes: [VIPRoute] = networks.map { VIPRoute(to: AddressPrefix($0)!) }
+    routes[0].table = 7
     let text = "virtual_routes\n{\n\(line)\n}\npriority 100"
     #expect(KeepalivedDuties.losses(in: text, besides: [], routes: routes).isEmpty != isLost)
   }
