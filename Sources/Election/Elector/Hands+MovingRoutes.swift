@@ -62,7 +62,7 @@ extension Hands {
         kept += vip.routes
       }
     }
-    unused.subtract(kept.compactMap { resolved(withoutVIPSource($0)) })
+    unused.subtract(kept.compactMap { resolved(keptForm(of: $0)) })
     for route in unused {
       do throws(SystemError) {
         try route.set(exists: false, on: netlink)
@@ -70,11 +70,35 @@ extension Hands {
       } catch { reporter.warn("\(error)") }
     }
     for route in Self.linksFirst(kept) {
-      if let removed: MovingRoute = resolved(route), unused.contains(removed) { _ = add(withoutVIPSource(route)) }
+      // The kept form changes too, if the host gains or loses an address beside the gateway.
+      let plain: VIPRoute = withoutVIPSource(route)
+      let forms: [MovingRoute] = [route, plain, Self.demoted(plain)].compactMap { resolved($0) }
+      if !unused.isDisjoint(with: forms) { _ = add(keptForm(of: route)) }
     }
   }
 
   /// A previous holder's gate drops new connections from a VIP, such as health checks. Kept connections have their source already.
+  private func keptForm(of route: VIPRoute) -> VIPRoute {
+    let plain: VIPRoute = withoutVIPSource(route)
+    guard plain.source == nil, let gateway: IPAddress = plain.gateway, onlyVIPsReach(gateway) else { return plain }
+    return Self.demoted(plain)
+  }
+
+  /// The kernel takes a route's source from its gateway's subnet.
+  private func onlyVIPsReach(_ gateway: IPAddress) -> Bool {
+    if otherAddresses.contains(where: { $0.prefix.contains(gateway) }) { return false }
+    for case let vip? in names.vips where vip.addresses.contains(where: { $0.contains(gateway) }) { return true }
+    return false
+  }
+
+  /// Ranks behind the host's own routes. Demoted routes keep their order among themselves.
+  private static func demoted(_ route: VIPRoute) -> VIPRoute {
+    let highestBit: UInt32 = 0x8000_0000
+    var changed: VIPRoute = route
+    changed.metric = (route.metric ?? 0) | highestBit
+    return changed
+  }
+
   private func withoutVIPSource(_ route: VIPRoute) -> VIPRoute {
     guard let source: IPAddress = route.source, isVIP(source) else { return route }
     var changed: VIPRoute = route

@@ -18,10 +18,14 @@ INNER_ROUTES = (f"[{{to: 203.0.113.64/26, via: 203.0.113.129, source: {OUTER}, t
                 '{to: "2001:db8:5::/48", via: "fe80::1"}]')
 ROUTES = ["2001:db8:5::/48 via fe80::1 dev eth0 metric 1 pref medium", "203.0.113.128/30 dev eth0 scope link",
           f"203.0.113.64/26 via 203.0.113.129 dev eth0 table 1000 src {OUTER} metric 5", f"default via {ROUTER} dev eth1"]
+# The nodes have no address of their own in the subnet of this route's gateway.
+LONE_ADDRESS, FAR = "203.0.113.18/30", "203.0.113.21"
+LONE = f"{{to: {FAR}/32, via: 203.0.113.17}}"
+LONE_ROUTE = f"{FAR} via 203.0.113.17 dev eth1"
 
 
 def outer(*routes):
-    return [f"  outer: {{addresses: [{OUTER}/24], interface: eth1, group: g, routes: [{', '.join(routes)}]}}"]
+    return [f"  outer: {{addresses: [{OUTER}/24, {LONE_ADDRESS}], interface: eth1, group: g, routes: [{', '.join(routes)}]}}"]
 
 
 def wait_for_routes(agent, expected):
@@ -29,7 +33,7 @@ def wait_for_routes(agent, expected):
         text = "".join(agent.host.run("ip", family, "route", "show", "table", "all", "proto", "176").stdout for family in ("-4", "-6"))
         return sorted(line.strip() for line in text.splitlines())
 
-    wait_until(lambda: listed() == expected, 15, f"the routes {expected} on {agent.name}", every=0.2)
+    wait_until(lambda: listed() == sorted(expected), 15, f"the routes {expected} on {agent.name}", every=0.2)
 
 
 def problems(agent):
@@ -53,7 +57,7 @@ def container_on(host, container):
 
 def test_flows_and_routes_move_with_a_gateway_but_a_containers_flow_stays(stage):
     cluster = stage.cluster(nodes=2, clients=3, second=True, ipv6=True, heartbeat="200ms",
-                            vip_options={"group": "g", "routes": INNER_ROUTES}, vips=outer(DEFAULT))
+                            vip_options={"group": "g", "routes": INNER_ROUTES}, vips=outer(DEFAULT, LONE))
     lan, old = cluster.lan, cluster.holder()
     (new,) = (agent for agent in cluster.agents if agent is not old)
     outside = Outside(lan, lan.clients[1])
@@ -61,20 +65,22 @@ def test_flows_and_routes_move_with_a_gateway_but_a_containers_flow_stays(stage)
     for node in lan.nodes:
         node.run("sysctl", "-qw", "net.ipv4.ip_forward=1")
         node.run("nft", RULES)
-    wait_for_routes(old, ROUTES)
+    old.host.run("ip", "route", "add", FAR, "via", ROUTER, "metric", "100")
+    wait_for_routes(old, [*ROUTES, LONE_ROUTE])
     wait_for_routes(new, [])
 
     asking, waiting = Flow(lan.client, outside), Flow(lan.client, outside)
     contained = Flow(container_on(old.host, lan.clients[2]), outside)
     move(cluster, new.name)
-    wait_for_routes(new, ROUTES)
+    wait_for_routes(new, [*ROUTES, LONE_ROUTE])
     for _ in range(3):
         asking.request()
         waiting.push()
         contained.request()
         contained.push()
     # New connections of the previous holder must not come from the VIP, which its gate would drop.
-    wait_for_routes(old, [route.replace(f" src {OUTER}", "") for route in ROUTES])
+    wait_for_routes(old, [route.replace(f" src {OUTER}", "") for route in ROUTES] + [f"{LONE_ROUTE} metric {2**31}"])
+    assert f"src {old.host.second_address} " in old.host.run("ip", "route", "get", FAR).stdout
 
     # The previous holder lets go without its NAT entries, and the flows do not need it.
     clear_conntrack(old.host)
@@ -83,7 +89,7 @@ def test_flows_and_routes_move_with_a_gateway_but_a_containers_flow_stays(stage)
     waiting.request()
 
     new.host.run("ip", "route", "del", "default")
-    wait_for_routes(new, ROUTES)
+    wait_for_routes(new, [*ROUTES, LONE_ROUTE])
     assert problems(new) == []
 
     # A refused route is reported, and moves nothing. Another program's equal route outlasts Afloat's.
