@@ -36,7 +36,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("command", choices=["areas", "check", "test", "test-all", "unit", "integration", "simulation", "fuzz", "prove"])
     parser.add_argument("--area", default="", help="names of areas, with commas between them")
     parser.add_argument("--base", default="", help="check: the commit from which changes count")
-    parser.add_argument("--without", choices=["test"], help="test-all: leave out the tests that `test --build release` has run")
+    parser.add_argument("--without", choices=["test"], help="test-all: leave out the tests that `test --build release` runs")
     parser.add_argument("--build", choices=["quick", "release"], default="quick", help="test: the build to test")
     parser.add_argument("--seeds", type=positive, help="simulation: histories of each kind")
     parser.add_argument("--seconds", type=positive, default=FUZZING, help="fuzz: seconds for each fuzzer")
@@ -96,8 +96,9 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
             build = plan.RELEASE if options.build == plan.RELEASE.name else plan.QUICK
             return plan.unit_jobs(chosen, build) + plan.simulation_jobs(chosen, build) + promise_jobs(options, chosen, build)
         case "test-all":
-            first = [] if options.without else plan.unit_jobs(chosen, plan.RELEASE) + plan.simulation_jobs(chosen, plan.RELEASE)
-            return first + integration_jobs(options, chosen, plan.RELEASE)
+            first = plan.unit_jobs(chosen, plan.RELEASE) + plan.simulation_jobs(chosen, plan.RELEASE)
+            # The labs leave enough time to compile the unit tests for a later `test --build release`.
+            return [job for job in first if not (options.without and job.is_test)] + integration_jobs(options, chosen, plan.RELEASE)
         case "unit":
             return plan.unit_jobs(chosen, plan.DEBUG)
         case "integration":

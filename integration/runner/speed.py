@@ -19,6 +19,9 @@ class Speed:
         if job.is_test and job.load is Load.SHARED and job.cost != TYPICAL_COST and not outcome.having(Result.FAILED):
             self._used += outcome.cpu_seconds
             self._expected += job.cost.cpu_seconds
+        elif not job.is_test and job.load is Load.SHARED and self._expected == PRIOR < job.cost.cpu_seconds:
+            # The longest tests start before any other has ended. A build may have had little to do, so it only shows a slow machine.
+            self._used = max(self._used, PRIOR * outcome.cpu_seconds / job.cost.cpu_seconds)
 
     def applied(self, job: Job) -> Job:
         """The job with its cost on this machine. The time for which it only waits stays the same."""

@@ -72,6 +72,13 @@ def test_a_run_starts_with_fewer_jobs_after_a_slow_one(tmp_path, factor, count):
     assert len(started([speed.applied(job(name, cost=Cost(100, 49))) for name in "abcdefgh"])) == count
 
 
+@pytest.mark.parametrize("factor,count", [(0.01, 3), (1, 3), (3, 2)])
+def test_the_first_tests_are_fewer_after_a_slow_build(factor, count):
+    speed = Speed()
+    speed.note(Outcome(job("build", is_test=False, cost=Cost(600, 1100)), [], cpu_seconds=1100 * factor))
+    assert len(started([speed.applied(job(name, cost=Cost(100, 49))) for name in "abcdefgh"])) == count
+
+
 def test_a_cheap_job_does_not_overtake_an_expensive_one():
     assert started([job("a", cost=Cost(9, 12)), job("b", cost=Cost(8, 12)), job("c", cost=Cost(7, 1))]) == "a"
 
