@@ -52,6 +52,7 @@ def replace(path, old, new):
     path.write_bytes(path.read_bytes().replace(old, new))
 
 
+@pytest.mark.slow
 def test_apt_installs_upgrades_and_goes_back(world, guide):
     later = build_package("99.0")
     first, second = version_of(world.package), version_of(later)

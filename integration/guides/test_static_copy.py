@@ -98,6 +98,7 @@ def wait_for_health(lab, machine):
     wait_until(lambda: fetch_page(lab.client, machine.host.address, f"{HEALTH}/www").status == 200, 40, f"a healthy {machine.name}", 0.05)
 
 
+@pytest.mark.slow
 def test_visitors_follow_a_spot_instance_and_a_site_without_a_server(world, guide, request):
     lab = SiteLab()
     hosts = [lab.add("copy", "internet", 28), lab.add("bucket", "internet", 27)]

@@ -26,6 +26,7 @@ def install(guide, package, machine):
     assert installed(machine) == version_of(package) and agent_of(machine) != before
 
 
+@pytest.mark.slow
 def test_the_members_are_upgraded_under_load(world, guide):
     later = build_package("99.0")
     members = world.tutorial_cluster()

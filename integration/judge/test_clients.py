@@ -111,6 +111,7 @@ def test_clients_alone_only_raise_the_alarm_where_a_move_would_reset_them_or_is_
         assert scene.holders() == scene.nodes[:1]
 
 
+@pytest.mark.slow
 def test_a_flood_moves_nothing_and_a_bridge_in_the_clients_network_does():
     with running(Scene) as scene:
         moves = scene.moves()

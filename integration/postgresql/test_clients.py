@@ -1,5 +1,7 @@
 """Clients with libpq's defaults learn quickly that a node does not lead, directly and through pools that follow the roles."""
 
+import pytest
+
 from lab import wait_until
 from lab.database import VIP
 from support.postgresql.database_operator import Operated
@@ -24,6 +26,7 @@ def waiting_clients(system, leader, places):
     return clients
 
 
+@pytest.mark.slow
 def test_no_client_hangs_and_pools_follow_the_roles(stage):
     system = Operated(stage)
     system.boot()

@@ -143,6 +143,7 @@ def test_a_replica_with_a_damaged_segment_streams_again(system):
     assert system.wait_until_ok() is leader
 
 
+@pytest.mark.slow
 def test_a_replica_that_could_follow_and_gets_no_stream_is_restarted(system):
     leader = system.wait_until_ok()
     replica, other = system.others(leader)

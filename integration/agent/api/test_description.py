@@ -42,6 +42,7 @@ def test_without_sites_there_is_no_dns(cluster):
     assert "dns" not in api.ok("/v1/status")
 
 
+@pytest.mark.slow
 def test_a_preflight_changes_nothing_and_its_order_does(cluster):
     api = over_tls(cluster["n1"])
 
@@ -88,6 +89,7 @@ def test_the_answers_of_the_zone_and_of_the_socket_are_described(cluster):
     server.stop()
 
 
+@pytest.mark.slow
 def test_the_answers_of_apply_are_described(cluster, afloat):
     root, key = over_socket(cluster["n1"]), afloat("keygen").stdout
     for route in ("apply", "config/rollback/all", "members/invite", "key/rotate"):

@@ -6,6 +6,8 @@ import subprocess
 from pathlib import Path
 from urllib.parse import urlencode
 
+import pytest
+
 from agent.api.api_client import Client, over_tls
 from lab import wait_until
 from support import ROOT
@@ -26,6 +28,7 @@ def test_every_rule_is_valid_and_fires_when_it_should():
     assert set(re.findall(r"alert: (\w+)", RULES.read_text())) == set(re.findall(r"alertname: (\w+)", cases.read_text()))
 
 
+@pytest.mark.slow
 def test_prometheus_has_data_for_every_panel_and_rule(cluster, tmp_path):
     text = re.search(r"```yaml prometheus\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)[1]
     text = text.replace("/usr/share/afloat/monitoring", str(MONITORING)).replace("/etc/prometheus/afloat-ca.pem", cluster.authority)

@@ -160,12 +160,14 @@ def test_a_backend_that_answers_500_is_named_even_if_it_passes_its_checks(site, 
     site.backends[1].recover()
 
 
+@pytest.mark.slow
 def test_blocked_multicast_is_named(site, page):
     site.lan.drop_multicasts(targets=[site.lan["n3"]])
     assert_on_first_screen(page, "fault-multicast", "multicast is blocked from n1, n2 to n3")
     site.lan.heal()
 
 
+@pytest.mark.slow
 def test_a_one_way_link_is_named(site, page):
     site.lan.cut([site.lan["n2"]], [site.lan["n3"]])
     assert_on_first_screen(page, "fault-one-way", "n3 receives no heartbeats from n2, a one-way link")
@@ -211,6 +213,7 @@ def test_a_wrong_key_is_named(site, page):
     site["n2"].stop()
 
 
+@pytest.mark.slow
 def test_a_frozen_agent_is_not_shown_as_live_and_the_page_recovers(site, page):
     page.wait_for("header", "Live")
     os.kill(site["n1"].pid, signal.SIGSTOP)

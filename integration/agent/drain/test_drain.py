@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from lab import Traffic, wait_until
 
 MEMBERS = """pools:
@@ -91,6 +93,7 @@ def test_drain_of_an_unknown_node_is_a_usage_error(stage):
     assert cluster.agents[0].afloat("drain", "nobody").returncode == 2
 
 
+@pytest.mark.slow
 def test_a_drain_after_a_move_ends_the_busy_connections_that_stayed(stage):
     cluster = members_cluster(stage)
     holder = cluster.holder()

@@ -6,6 +6,8 @@ import subprocess
 import threading
 import time
 
+import pytest
+
 from lab import executables, wait_until
 from support.proxy.peers import Server, Wire
 
@@ -157,6 +159,7 @@ def test_a_forced_drain_resets_the_clients_that_are_left_behind_the_gate(stage):
         server.close()
 
 
+@pytest.mark.slow
 def test_a_listener_ends_long_connections_without_a_deadline(stage):
     cluster, holder, servers, clients = dripping(stage, ", mode: tcp, timeouts: {drain: 1s}")
     other, server = next(pair for pair in zip(cluster.agents, servers, strict=True) if pair[0] is not holder)

@@ -114,6 +114,7 @@ def test_a_drain_of_the_holder_under_load_loses_nothing_survives_a_kill_and_ends
         assert last["failed"] == 0, last
 
 
+@pytest.mark.slow
 def test_a_second_drain_is_refused_and_a_server_is_ordered_everywhere(cluster):
     n1, n2, n3 = cluster.agents
     assert call(n3, "/v1/drain", {})[0] == 202

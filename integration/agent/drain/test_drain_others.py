@@ -14,6 +14,7 @@ TRANSLATE = """table ip published {{
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way, words", [("program", "of another program"), ("nat", "forwarded by the kernel")])
 def test_a_drain_names_such_a_connection_and_waits_for_it(stage, way, words):
     cluster = stage.cluster(nodes=2, clients=2, heartbeat="100ms", vip_options={"prefer": "[n1, n2]"})

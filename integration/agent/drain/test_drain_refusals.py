@@ -138,6 +138,7 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 """
 
 
+@pytest.mark.slow
 def test_a_drain_lasts_as_long_as_asked_for_where_a_clock_is_far_ahead(stage, tmp_path):
     cluster = stage.cluster(nodes=2, start=False, extra=[MEMBERS])
     one, other = cluster.agents

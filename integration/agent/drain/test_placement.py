@@ -5,6 +5,8 @@ import time
 import uuid
 from pathlib import Path
 
+import pytest
+
 from lab import wait_until
 
 FILE = "{file: @/ready}"
@@ -71,6 +73,7 @@ def test_a_run_and_a_reboot_keep_a_member_drained_that_has_lost_a_requirement(st
     wait_until(lambda: not n1.query("status")["drains"], 20, "the end of the drain")
 
 
+@pytest.mark.slow
 def test_rolling_stops_at_a_member_that_loses_its_default_route(stage):
     cluster = with_files(stage, 2, prefer="[n1, n2]")
     n1, n2 = cluster.agents

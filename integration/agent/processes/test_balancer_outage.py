@@ -59,6 +59,7 @@ def test_a_child_refuses_the_agent_of_another_release(name, agent):
         assert b"restart afloat" in ours.recv(4096, socket.MSG_DONTWAIT)
 
 
+@pytest.mark.slow
 def test_every_node_is_critical_while_no_balancer_can_start(stage, programs):
     cluster = start_cluster(stage, programs)
     cluster.wait_for_service()

@@ -114,6 +114,7 @@ def test_a_port_must_come_to_be_open_at_the_vip(stage):
         wait_until(lambda: cluster.agreed() is n2, 10, "the VIP on n2")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at_vip", ["yes", "no"])
 def test_only_a_dual_stack_socket_of_ipv6_is_open_at_an_ipv4_vip(stage, at_vip):
     cluster = require(stage, f"{{port: 53/udp, at_vip: {at_vip}}}", nodes=2)

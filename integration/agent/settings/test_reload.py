@@ -236,6 +236,7 @@ def test_what_needs_a_restart_is_refused_and_says_so(stage):
     assert agent.afloat("reload").returncode == 0
 
 
+@pytest.mark.slow
 def test_nodes_are_reloaded_one_after_another_and_no_vip_moves(stage):
     cluster = stage.cluster(nodes=3)
     holder = cluster.wait_for_holder()

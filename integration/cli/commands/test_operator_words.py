@@ -128,6 +128,7 @@ def test_a_previous_holder_says_that_it_keeps_the_address(stage):
         assert words not in other.afloat("vips").stdout
 
 
+@pytest.mark.slow
 def test_every_member_explains_a_move_a_dead_member_and_a_server_on_loopback(stage):
     cluster = stage.cluster(backends=1, heartbeat="100ms", listeners=['  own: {bind: "*:81", pool: own}'],
                             pools=["  own: {servers: {a: 192.0.2.12:8081, b: 192.0.2.13:8081}, check: {http: /, down: 500ms}}"])

@@ -39,6 +39,7 @@ def test_a_default_bridge_is_no_fault(stage):
     assert findings(agent, "interfaces") == [("ok", f"eth0 is up ({host.address}/24)", "")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value, answers", [(3, True), (7, True), (8, False)])
 def test_the_doctor_and_the_kernel_agree_on_arp_ignore(stage, value, answers):
     cluster = stage.cluster(nodes=2)

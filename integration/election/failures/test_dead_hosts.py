@@ -47,6 +47,7 @@ def test_the_survivor_serves_while_all_others_are_off(stage, network, transport)
     assert not [text for text in status["warnings"] if "refused" in text or "cannot send VIP" in text], status["warnings"]
 
 
+@pytest.mark.slow
 def test_two_that_live_hear_each_other_beside_two_that_are_off(stage):
     cluster = stage.cluster(nodes=4, start=False, cluster={**PATIENT, "dead_after": 100, "transport": "unicast"}, heartbeat="2ms")
     one, two = only(cluster, 2)

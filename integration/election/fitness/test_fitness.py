@@ -58,6 +58,7 @@ def test_a_holder_without_its_route_hands_over_and_is_remembered(stage):
     wait_until(lambda: ("fault_remembered", "node/n1") not in conditions(second), 5, "the end of the warning")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("paths, struck", [("act", ["n1", "n2"]), ("report", ["n1"])])
 def test_a_shared_or_only_reported_fault_moves_nothing(stage, paths, struck):
     cluster, first, second = behind_a_gateway(stage, paths)
@@ -84,6 +85,7 @@ def test_no_echo_is_sent_with_paths_off(stage):
     assert counts[names.index("InEchos")] == "0"
 
 
+@pytest.mark.slow
 def test_a_requirement_that_all_fail_raises_an_alert_and_prevents_no_failover(stage):
     cluster = stage.cluster(nodes=2, heartbeat="100ms", start=False)
     receiver = Webhook(cluster.lan.client)

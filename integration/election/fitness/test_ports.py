@@ -3,6 +3,8 @@
 import contextlib
 import time
 
+import pytest
+
 from lab import wait_until
 
 
@@ -33,6 +35,7 @@ def test_a_plain_vip_stays_behind_a_firewall_that_admits_only_clients(stage):
             assert cluster.holders() == [holder] and "node_cannot_serve" not in codes(holder)
 
 
+@pytest.mark.slow
 def test_a_retired_port_may_be_closed_in_the_firewalls(stage):
     cluster, port = stage.cluster(nodes=2, heartbeat="200ms", start=False), 8080
     with contextlib.ExitStack() as stack:

@@ -59,6 +59,7 @@ def test_a_rule_against_the_vip_shows_on_every_member_and_moves_it_once_a_client
     assert cluster.wait_for_holder(other_than=holder) is standby
 
 
+@pytest.mark.slow
 def test_a_rule_moves_the_vip_to_a_standby_whose_program_binds_single_addresses(stage):
     cluster = stage.cluster(nodes=2, heartbeat="200ms", vip_options={"requires": "[{port: 81, at_vip: yes}]"})
     holder = cluster.holder()
@@ -83,6 +84,7 @@ def test_a_ban_and_a_rate_limit_cause_nothing(stage):
     succeeded(holder.afloat("drain", "--check"))
 
 
+@pytest.mark.slow
 def test_a_filter_in_the_switch_only_warns_while_no_client_is_seen_to_fail(stage):
     cluster, holder, standby = pair(stage)
     rule = f"oifname {standby.name} tcp dport 80 drop"

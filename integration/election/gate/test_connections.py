@@ -105,6 +105,7 @@ def test_established_connections_and_new_clients_do_not_notice_a_move(stage, kin
     assert not [line for agent in cluster.agents for line in agent.query("status")["warnings"] if "outlive" in line]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["IPv4", "IPv6"])
 def test_connections_of_a_previous_holder_that_dies_are_reset(stage, kind):
     cluster, (address,) = echo_cluster(stage, kind)
@@ -146,6 +147,7 @@ def test_a_previous_holder_lets_the_addresses_go_when_no_connection_is_left(stag
     assert again.asks("again")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["IPv4", "IPv6"])
 def test_a_node_whose_clients_go_on_behind_its_gate_is_not_drained_before_they_have_ended(stage, kind):
     cluster, (address,) = echo_cluster(stage, kind)
@@ -163,6 +165,7 @@ def test_a_node_whose_clients_go_on_behind_its_gate_is_not_drained_before_they_h
     wait_until(lambda: not first.host.has(address), 5, "the address, silent since the move, to be gone")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["IPv4", "both"])
 def test_a_failback_breaks_no_connection(stage, kind):
     cluster, addresses = echo_cluster(stage, kind, prefer="[n1, n2, n3]", failback="at_once")

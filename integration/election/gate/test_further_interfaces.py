@@ -221,6 +221,7 @@ def test_flows_to_a_container_outlast_a_short_loss_of_quorum(stage):
             wait_until(lambda: flow.sendto(b"x", (VIP, PORT)) and arrives(container.fileno()), 10, "the translation of the new flow")
 
 
+@pytest.mark.slow
 def test_check_doctor_and_status_name_the_traffic_that_nat_and_ipsec_hide_from_the_fence(stage):
     cluster = stage.cluster(heartbeat="200ms", ipv6=True, vip_options=QUORUM)
     agent, other = cluster["n1"], cluster["n2"]
@@ -242,6 +243,7 @@ def test_check_doctor_and_status_name_the_traffic_that_nat_and_ipsec_hide_from_t
     assert "not fenced" in " ".join(other.afloat("check", other.configuration).stdout.split())
 
 
+@pytest.mark.slow
 def test_vm_fast_warns_of_nat_and_of_a_missing_gate(stage):
     cluster = stage.cluster(heartbeat="200ms", cluster={"profile": "vm-fast"})
     translating, ungated, sound = cluster.agents

@@ -89,6 +89,7 @@ def test_a_program_that_comes_later_does_not_stay_in_front(stage, attach):
         os.kill(pid, signal.SIGCONT)
 
 
+@pytest.mark.slow
 @needs_tcx
 def test_a_gate_that_cannot_stay_first_counts_as_missing_and_names_the_program(stage):
     cluster = stage.cluster(start=False, nodes=1)

@@ -61,6 +61,7 @@ def test_a_vip_on_an_interface_without_heartbeats_keeps_its_connections(stage):
     lets_go_in_the_end(addresses, first)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", [{}, PRIVATE], ids=["one interface", "two interfaces"])
 def test_the_successors_own_connections_hold_no_drain(stage, layout):
     cluster, _ = echo_cluster(stage, timing={**SLOW, **layout}, interface="eth0")
@@ -76,6 +77,7 @@ def test_the_successors_own_connections_hold_no_drain(stage, layout):
     assert first.afloat("drain", "--deadline", "15s").returncode == 0
 
 
+@pytest.mark.slow
 def test_a_drain_waits_for_a_connection_whose_source_is_translated_to_the_vip(stage):
     cluster, _ = echo_cluster(stage, timing=SLOW)
     first = cluster.holder()

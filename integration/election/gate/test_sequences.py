@@ -41,6 +41,7 @@ class Download(threading.Thread):
         return self.error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_downloads_survive_ten_moves_and_restarts(stage, seed):
     cluster, addresses = echo_cluster(stage, "both" if seed % 2 else "IPv6 heartbeats", timing={"heartbeat": "200ms"})

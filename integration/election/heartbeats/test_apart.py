@@ -144,6 +144,7 @@ def test_a_removed_member_is_told_so_and_its_drain_ends(cluster):
     undrained(cluster.agents)
 
 
+@pytest.mark.slow
 def test_a_restart_with_another_list_of_members_ends_no_drain_before_the_others_have_it(stage):
     cluster = stage.cluster(heartbeat="100ms")
     first, second, _ = cluster.agents

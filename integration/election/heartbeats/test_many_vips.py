@@ -4,6 +4,8 @@ import collections
 import re
 import time
 
+import pytest
+
 from lab import wait_until
 
 COUNT = 200
@@ -29,6 +31,7 @@ def each_once(cluster, among=None):
     return found if len(found) == COUNT and all(len(names) == 1 for names in found.values()) else None
 
 
+@pytest.mark.slow
 def test_two_hundred_vips_are_spread_and_taken_over_in_one_go(stage):
     vips = [f"  v{number}: {{addresses: [{address}/24], failback: at_once}}"
             for number, address in enumerate(addresses(), 1)]

@@ -30,6 +30,7 @@ def test_heartbeats_leave_as_network_control_and_from_their_port(stage, family, 
     assert counted.count("packets 0 bytes 0") == 4, counted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("transport", ["multicast", "unicast"])
 @pytest.mark.parametrize("family", ["IPv4", "IPv6"])
 def test_what_arrives_reaches_the_socket_that_reads_also_beside_a_doctor(stage, family, transport):

@@ -19,6 +19,7 @@ def test_the_rules_keep_their_promise(name):
     assert search.seen > 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name,fault", [(name, fault) for name, model in MODELS.items() for fault in model.FAULTS])
 def test_a_planted_fault_shows(name, fault):
     assert next(MODELS[name].broken(fault, Search(SLOW)), None)

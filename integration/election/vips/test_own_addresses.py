@@ -53,6 +53,7 @@ def leave(agent, other, way):
                 os.kill(pid, number)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["move", "the elector's end", "the end of everything"])
 def test_an_own_address_that_came_after_the_vip_stays_when_that_leaves(stage, way):
     cluster = on_second_network(stage)
@@ -103,6 +104,7 @@ def test_an_own_address_that_is_set_anew_harms_neither_itself_nor_the_vip(stage,
     assert reaches(holder.host, vip) and reaches(other.host, own)
 
 
+@pytest.mark.slow
 def test_an_own_ipv6_address_that_came_after_the_vip_keeps_its_route(stage):
     cluster = on_second_network(stage, vip=VIP6)
     cluster.start()

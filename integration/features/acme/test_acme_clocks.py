@@ -21,6 +21,7 @@ def is_valid(host, trusted, address, port=443, name=NAME):
                         f"https://{name}:{port}/", check=False).returncode
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [2, pytest.param(3, marks=pytest.mark.slow)])
 def test_a_member_whose_clock_stood_still_serves_the_renewed_certificate(stage, authority_on, size):
     cluster = stage.cluster(nodes=size, backends=1, start=False, heartbeat="200ms")

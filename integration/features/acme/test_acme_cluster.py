@@ -4,6 +4,8 @@ import json
 import shutil
 from pathlib import Path
 
+import pytest
+
 from lab import pki, wait_until
 from lab.agent import keygen
 from support.acme_authority import PEBBLE
@@ -72,6 +74,7 @@ def test_one_order_serves_all_nodes_and_a_node_without_it_is_unfit(stage, author
     assert served_by_all(authority, cluster.agents) == certificate
 
 
+@pytest.mark.slow
 def test_another_node_renews_when_the_orderer_is_dead(stage, authority_on):
     cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
     authority = authority_on(cluster.lan, lifetime=22)
@@ -112,6 +115,7 @@ def test_a_reload_orders_in_the_middle_of_a_key_rotation_and_a_witness_gets_no_k
     wait_until(lambda: "example.org" not in witness.afloat("status").stdout, 20, "a status that misses no certificate")
 
 
+@pytest.mark.slow
 def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on, monkeypatch, tmp_path):
     cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
     authority = authority_on(cluster.lan)
@@ -141,6 +145,7 @@ def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on
     wait_until(lambda: last.name in first.query("vips")[0]["eligible"], 20, "the node's eligibility")
 
 
+@pytest.mark.slow
 def test_apply_takes_no_name_its_last_certificate(stage, authority_on, tmp_path, monkeypatch):
     def apply(name, *files):
         configure(cluster, json.dumps(json.loads(authority.tls(name)) | {"certificates": ["acme", *files]}))

@@ -116,6 +116,7 @@ def test_bind_proves_a_wildcard_and_its_domain_beside_a_bought_certificate(world
     world.says("bought.pem holds no certificate")
 
 
+@pytest.mark.slow
 def test_a_program_waits_for_a_slow_secondary_and_cleans_up_after_a_crash(world):
     site, agent, host = world.lab.berlin, world.agent, world.lab.helsinki.inside
     world.publish("@ NS ns2", f"ns2 A {host.address}")
@@ -151,6 +152,7 @@ def test_a_program_waits_for_a_slow_secondary_and_cleans_up_after_a_crash(world)
     assert world.texts(world.primary.address) == []
 
 
+@pytest.mark.slow
 def test_a_delegated_challenge_survives_a_dead_server_and_a_wrong_binding_is_explained(world):
     site, host = world.lab.berlin, world.lab.helsinki.inside
     plain, address = f"plain.{PARENT}", world.agent.host.address
@@ -183,6 +185,7 @@ def test_a_delegated_challenge_survives_a_dead_server_and_a_wrong_binding_is_exp
     wait_until(lambda: world.served(plain) != wildcard, 60, "a certificate by the HTTP challenge", every=0.2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("world", [{"berlin": 2, "helsinki": 2}], indirect=True, ids=["two clusters"])
 def test_every_node_of_every_site_has_the_record_before_the_authority_is_asked(world):
     lab, target = world.lab, f"_acme-challenge.{ZONE}"
@@ -230,6 +233,7 @@ def test_every_node_of_every_site_has_the_record_before_the_authority_is_asked(w
     wait_until(lambda: earlier.isdisjoint(world.texts(lab.berlin.address, target)), 40, "the records' expiry", every=0.2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("world", [{"berlin": 2, "helsinki": 1}], indirect=True, ids=["a cluster"])
 def test_apply_sends_the_keys_and_a_resolver_alone_finds_the_zone(world):
     site = world.lab.berlin

@@ -45,6 +45,7 @@ def served(agent, authority, name=NAME):
     return wait_until(lambda: authority.served(agent.host.address, name), 30, f"a certificate for {name}", every=0.1)
 
 
+@pytest.mark.slow
 def test_wrong_dns_and_a_closed_port_are_explained_and_cost_no_order(site):
     def prepare(authority):
         del authority.resolver.names["typo.example.org"]
@@ -70,6 +71,7 @@ def test_wrong_dns_and_a_closed_port_are_explained_and_cost_no_order(site):
     assert authority.ordered() == [NAME]
 
 
+@pytest.mark.slow
 def test_refusals_are_explained_and_a_restart_orders_nothing_again(site):
     until = datetime.now(UTC).replace(second=30) + timedelta(days=2)
     answers = {"limited.example.org": problem(429, "rateLimited", Retry_After=f"{until:%a, %d %b %Y %T} GMT"),
@@ -128,6 +130,7 @@ def test_an_authority_with_an_unknown_certificate_gets_no_request(site):
     says(agent, "for a private CA, set `acme.ca` to its certificate file")
 
 
+@pytest.mark.slow
 def test_the_authority_brings_a_renewal_forward(site):
     asked = []
 

@@ -99,6 +99,7 @@ def undo_with_open_listeners(stage, holder):
     assert ("undoing the adoption moved it to n1" in str(n2.query("events"))) == (holder == "n2")
 
 
+@pytest.mark.slow
 def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     undo_with_open_listeners(stage, holder="n1")
 
@@ -109,6 +110,7 @@ def test_an_undoing_brings_the_vip_back_from_a_backup(stage):
     undo_with_open_listeners(stage, holder="n2")
 
 
+@pytest.mark.slow
 @pytest.mark.quiet
 def test_each_node_holds_some_and_gets_them_back(stage):
     files = [instance(1, WEB, first) + instance(2, f"{MAIL}/24", second, ROUTES) + instance(3, WEB6, second)
@@ -133,6 +135,7 @@ def test_each_node_holds_some_and_gets_them_back(stage):
         assert "eth0" in line and "valid_lft forever" in line
 
 
+@pytest.mark.slow
 def test_a_run_outlives_its_agent_and_a_failed_undoing_turns_back(stage):
     cluster, daemons = beside(stage, [instance(1, WEB, 200), instance(1, WEB, 50, "notify_stop /bin/true")])
     n1, n2 = cluster.start().agents
@@ -155,6 +158,7 @@ def test_a_run_outlives_its_agent_and_a_failed_undoing_turns_back(stage):
     assert n2.holder() == "n1" and len(copies(n1.host, WEB)) == 1
 
 
+@pytest.mark.slow
 def test_apply_ends_the_adoption_on_all_members(stage):
     cluster, _ = beside(stage, [instance(1, f"{WEB}/24", priority) for priority in (200, 50)], backends=1)
     key = keygen().encode()

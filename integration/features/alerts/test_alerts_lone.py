@@ -6,6 +6,8 @@ from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 
+import pytest
+
 from lab import pki, wait_until
 from lab.agent import Agent
 from support.alert_receivers import SECRET, MailServer, Webhook
@@ -70,6 +72,7 @@ def test_a_test_alert_goes_every_way_and_each_failure_has_its_cause(stage, tmp_p
         assert text and SECRET not in text
 
 
+@pytest.mark.slow
 def test_a_mass_failure_waits_for_a_failing_receiver_and_a_restart_repeats_nothing(stage, tmp_path):
     lan = stage.lan(nodes=1, backends=1)
     servers = ", ".join(f"s{port}: {lan.backends[0].address}:{port}" for port in range(8000, 8030))

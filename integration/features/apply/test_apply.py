@@ -90,6 +90,7 @@ def test_a_new_vip_passes_on_two_members(members):
     assert "stops serving 192.0.2.101:80" in cluster.apply(cluster.text, "--check").stderr
 
 
+@pytest.mark.slow
 def test_a_broken_certificate_is_refused_or_undone_and_rides_along_with_nothing(members):
     cluster = members(count=2)
     certificate = cluster.file("n1", "site.pem")
@@ -111,6 +112,7 @@ def test_a_broken_certificate_is_refused_or_undone_and_rides_along_with_nothing(
     assert "not reverted on this member: site.pem" in done.stderr and certificate.read_text() != good, "a renewal stays"
 
 
+@pytest.mark.slow
 def test_a_page_that_was_edited_in_place_goes_back_with_a_failed_trial(members):
     cluster = members(count=2)
     page = cluster.file("n1", "503.html")
@@ -184,6 +186,7 @@ def test_a_member_that_was_away_catches_up_and_keeps_its_hand_edit(members):
     assert cluster.file("n3", "edited/1/afloat.yaml").read_text() == edited and "edit_replaced" in cluster.codes("n3")
 
 
+@pytest.mark.slow
 def test_a_version_that_fails_on_a_returning_member_is_not_tried_again(members):
     cluster = members()
     cluster["n3"].stop()
@@ -221,6 +224,7 @@ def with_https(text):
     return text.replace("pools:", '  safe: {bind: ["*:443"], pool: app, tls: {certificates: certs}}\npools:')
 
 
+@pytest.mark.slow
 def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
     cluster = members(count=2)
     files = [cluster.file(name, "certs/site.pem") for name in ("n1", "n2")]
@@ -260,6 +264,7 @@ def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
     assert cluster.have(text) and files[1].read_text() == second
 
 
+@pytest.mark.slow
 def test_a_trial_runs_without_the_files_that_the_version_removes(members):
     cluster = members(count=2)
     cluster.file("n1", "certs").mkdir()
@@ -274,6 +279,7 @@ def test_a_trial_runs_without_the_files_that_the_version_removes(members):
     assert not cluster.file("n2", "certs/b.pem").exists()
 
 
+@pytest.mark.slow
 def test_the_same_file_again_restores_what_a_member_has_lost(members):
     cluster = members(count=2)
     cluster.file("n1", "503.html").write_text("sorry")

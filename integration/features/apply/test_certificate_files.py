@@ -2,6 +2,8 @@
 
 from datetime import timedelta
 
+import pytest
+
 from lab import pki, wait_until
 from lab.zone import ask, refused, succeeded
 
@@ -84,6 +86,7 @@ def test_an_untrusted_certificate_is_undone_although_it_was_served_before_the_tr
     assert path.read_bytes() == trusted.pem
 
 
+@pytest.mark.slow
 def test_a_member_that_lacks_one_certificate_holds_the_vip_only_without_a_better_member(members):
     cluster = members(count=2)
     shop, pay = pki.self_signed("shop.example.org"), pki.self_signed("pay.example.org")

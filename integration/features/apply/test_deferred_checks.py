@@ -1,5 +1,7 @@
 """A trial judges a site's names only once all members have the version. prove_sample_trials.py has the other features."""
 
+import pytest
+
 from lab import Agent, wait_until
 from lab.agent import VIP, keygen
 from lab.name_servers import ask, values
@@ -13,6 +15,7 @@ def sections(cluster, site, requirement="{pool: app}"):
             f"      names: {{www: {{prefer: [berlin, helsinki], requires: [{requirement}]}}}}}}\n")
 
 
+@pytest.mark.slow
 def test_a_healthy_cluster_becomes_a_site(members):
     cluster, key = members(count=2), keygen().encode()
     far = Agent(cluster.lan.client, "listeners:" + cluster.text.split("listeners:")[1] + sections(cluster, "helsinki"))

@@ -177,6 +177,7 @@ def test_init_refuses_an_address_that_another_machine_has(members, address):
     assert not cluster.file("n2").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["tcp", "udp"])
 def test_a_machine_behind_a_firewall_joins_only_once_its_port_is_open(members, protocol):
     cluster = members(count=1, spare=1)
@@ -199,6 +200,7 @@ def test_status_is_not_ok_while_a_firewall_separates_the_agents(members):
     cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_the_only_member_that_reaches_both_others_is_not_removed(members):
     cluster = members()
     cluster["n1"].host.run("nft", "table inet wall { chain input { type filter hook input priority 0; ip saddr 192.0.2.13 drop; }; }")

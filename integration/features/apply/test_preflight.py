@@ -17,6 +17,7 @@ def verdict(agent, *command):
     return real.stderr if real.returncode else ""
 
 
+@pytest.mark.slow
 def test_each_dry_run_agrees_with_its_command(members):
     cluster = members()
     n1, vip = cluster["n1"], cluster.cluster.vip
@@ -37,6 +38,7 @@ def test_each_dry_run_agrees_with_its_command(members):
     assert verdict(n1, "drain", "n2", "--force", "--yes") == ""
 
 
+@pytest.mark.slow
 def test_the_transport_changes_by_apply_and_a_second_rollback_warns(members):
     cluster = members()
     with cluster.traffic() as traffic:
@@ -51,6 +53,7 @@ def test_the_transport_changes_by_apply_and_a_second_rollback_warns(members):
     assert "max-age=3600" in cluster.lan.client.run("curl", "-sI", f"http://{cluster.cluster.vip}/a").stdout
 
 
+@pytest.mark.slow
 def test_a_member_with_a_new_address_gets_the_version_that_lists_it(members):
     cluster = members()
     moved, new = cluster["n2"], "192.0.2.23"

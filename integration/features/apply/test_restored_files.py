@@ -2,10 +2,13 @@
 
 import os
 
+import pytest
+
 from lab import pki, wait_until
 from lab.zone import ask, refused, succeeded
 
 
+@pytest.mark.slow
 def test_outdated_files_are_reported_but_edits_and_renewals_are_not(members):
     def problems():
         return [one["message"] for one in ask(cluster["n1"], "status")["conditions"] if one["code"] == "host_problem"]
@@ -37,6 +40,7 @@ def test_outdated_files_are_reported_but_edits_and_renewals_are_not(members):
     assert not problems() and cluster.file("n2", "certs/a.pem").read_bytes() == applied["certs/a.pem"]
 
 
+@pytest.mark.slow
 def test_a_start_with_an_earlier_configuration_is_reported(members):
     cluster = members(count=2)
     text = cluster.text + "balancer: {stop_timeout: 7s}\n"

@@ -68,6 +68,7 @@ def test_a_trial_lasts_until_a_changed_script_has_its_verdict(members):
     assert cluster["n1"].afloat("apply").returncode == 4 and script.read_text() == "#!/bin/sh\n"
 
 
+@pytest.mark.slow
 def test_servers_in_mode_tcp_must_still_respond(members):
     cluster = members(count=1)
     one = cluster.lan.backends[0]

@@ -37,6 +37,7 @@ def test_only_a_node_with_a_daemon_and_sessions_holds_the_vip(routed, daemon):
     wait_for_service(network)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("daemon", daemons("frr"))
 def test_daemons_that_do_not_export_are_an_outage_until_they_do(routed, daemon):
     cluster = routed(daemon, exports=False)

@@ -49,6 +49,7 @@ def test_the_route_leaves_a_dead_elector_a_frozen_afloat_and_a_silent_host(route
         wait_for_service(network)
 
 
+@pytest.mark.slow
 def test_a_pause_of_all_nodes_kills_no_elector_and_the_route_returns(routed):
     cluster = routed("bird")
     agents = cluster.roles()

@@ -24,6 +24,7 @@ def test_a_wrong_token_shows_everywhere_and_moves_nothing(in_cloud):
     assert gains(cluster) == before
 
 
+@pytest.mark.slow
 def test_a_holder_that_may_not_write_gives_way(in_cloud):
     cluster = in_cloud("aws", "private_ip", vip_options=PREFER, heartbeat="300ms")
     holder, second, third = roles(cluster)
@@ -81,6 +82,7 @@ def test_a_drain_cancels_itself_if_only_the_drained_node_can_serve(in_cloud):
     assert "is cancelled, because the new holder" in holder.afloat("events").stdout
 
 
+@pytest.mark.slow
 def test_a_standby_finds_that_the_holders_machine_drops_routed_traffic(in_cloud):
     cluster = in_cloud("aws", "route_tables", nodes=2, heartbeat="300ms")
     holder, standby = roles(cluster)

@@ -53,6 +53,7 @@ def test_a_standby_serves_after_a_late_call_and_keeps_its_connections_short(in_c
     assert not cloud.writes(standby.name)
 
 
+@pytest.mark.slow
 def test_a_move_is_not_confirmed_while_an_earlier_write_may_take_effect(in_cloud):
     cluster = in_cloud("hetzner", nodes=2, heartbeat="300ms")
     first, second = roles(cluster)

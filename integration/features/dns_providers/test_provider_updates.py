@@ -111,6 +111,7 @@ def test_a_failing_api_is_named_at_both_sites_and_moves_nothing(hosted, kind, mo
     settles(lab.helsinki)
 
 
+@pytest.mark.slow
 def test_a_weighted_set_stays_and_holds_up_no_other_name(hosted):
     lab, host = hosted(Route53, names={"shop": {}, "www": {}}, changes=PATIENT)
     weighted = [Record(SHOP, "A", [f"192.0.2.{number}"], more={"SetIdentifier": number, "Weight": "5"}) for number in "12"]
@@ -180,6 +181,7 @@ def test_the_standby_writes_the_record_of_an_active_site_with_a_dead_token(hoste
     wait_until(lambda: lab.helsinki.agent.query("status")["verdict"] == "OK", 30, "the end of the fault", 0.3)
 
 
+@pytest.mark.slow
 def test_a_move_of_many_domains_serves_clients_and_ends_with_the_last_record(hosted):
     zones = [PARENT, *(f"customer{number}.example" for number in range(1, DOMAINS))]
     names = {zone: {"failover": "manual", "failback": None} for zone in zones}

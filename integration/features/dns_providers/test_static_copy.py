@@ -28,6 +28,7 @@ def reload_to(site, verdict):
     wait_until(lambda: site.agent.query("status")["verdict"] == verdict, 30, verdict, 0.3)
 
 
+@pytest.mark.slow
 def test_visitors_get_the_copy_while_the_server_is_dead(hosted):
     lab, host = hosted(Route53, nodes={"berlin": 1}, names={"@": NAME, "www": NAME})
     site = lab.berlin

@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from lab import Agent, wait_until
 from lab.agent import keygen
 
@@ -39,6 +41,7 @@ SCRIPTS = {"check": NODE + 'test ! -e "$node.broken"\n',
            "record": NODE + 'echo "$*" >> "$node.$1"\n[ "$2" != master ] || exec sleep 60\n'}
 
 
+@pytest.mark.slow
 def test_a_pair_gets_the_same_calls(afloat, stage):
     lan = stage.lan(nodes=4)
     directory, pairs = Path(lan.directory), [lan.nodes[:2], lan.nodes[2:]]

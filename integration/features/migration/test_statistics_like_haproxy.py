@@ -6,6 +6,7 @@ from features.migration import statistics_views as views
 from features.migration.statistics_history import live_through
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_both_programs_show_the_same_history(seed):
     live_through(seed)

@@ -145,6 +145,7 @@ def test_a_socket_below_the_level_admin_changes_nothing(lan):
     assert "afloat apply" in socat(lan.nodes[1], "show errors")
 
 
+@pytest.mark.slow
 def test_ansible_deploys_without_a_failed_request(lan, tmp_path):
     module = debian_file("ansible", "*/community/general/plugins/modules/haproxy.py")
 
@@ -165,6 +166,7 @@ def test_ansible_deploys_without_a_failed_request(lan, tmp_path):
             assert seen["requests"] > 0 and seen["failed"] == 0, seen
 
 
+@pytest.mark.slow
 def test_haproxyadmin_reads_and_changes_servers(lan):
     here = Path(__file__).parent
     python = environment("haproxyadmin", here / "requirements.txt")

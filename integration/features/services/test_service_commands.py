@@ -115,6 +115,7 @@ def test_a_drain_takes_the_service_away(queue):
     assert f"{first.name} is drained" in first.afloat("move", "queue", first.name).stderr
 
 
+@pytest.mark.slow
 def test_a_move_to_a_node_where_the_service_does_not_start_fails_and_says_why(queue, tmp_path):
     first = leader(queue)
     other = next(one for one in queue.agents if one is not first)
@@ -144,6 +145,7 @@ def test_with_manual_failover_a_dead_leader_is_replaced_by_a_move_only(queue):
     assert service(other)["leader"] == other.name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("queue", [", prefer: [n2], failback: at_once"], indirect=True)
 def test_a_service_goes_back_to_its_preferred_node_unless_an_operator_moved_it(queue):
     wait_until(lambda: leader(queue) is queue["n2"], 20, "the preferred leader")

@@ -28,6 +28,7 @@ def closed(agent):
     return [(one["severity"], one["message"]) for one in conditions if one["code"] == "service_port_closed"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("vip", [", vip: web", ""], ids=["at the VIP", "at the member"])
 def test_a_port_that_the_leaders_firewall_closes_is_named_on_every_node(stage, vip):
     run = "check: /bin/true, promote: /bin/true, demote: /bin/true, every: 200ms, demote_timeout: 1s"

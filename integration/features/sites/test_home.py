@@ -109,6 +109,7 @@ def test_a_home_site_with_the_wrong_key_leaves_the_records_to_a_healthy_vps(home
     wait_until(lambda: record(lab) == [home.address], 30, "the failover", 0.1)
 
 
+@pytest.mark.slow
 def test_clients_follow_the_home_site_through_changes_of_address_and_restarts(homes):
     lab = homes().start(wait=False)
     vps, home = lab.berlin, lab.home

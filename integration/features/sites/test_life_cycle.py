@@ -40,6 +40,7 @@ def state_of(place, other):
     return next((site["state"] for site in (place.agent.query("dns") or {}).get("sites", []) if site["name"] == other), None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restarted, active", [("berlin", "helsinki"), ("helsinki", "berlin")])
 def test_a_restarted_site_does_not_name_itself_before_it_knows(sites, restarted, active):
     """Berlin has yet to find its application dead, and helsinki has yet to hear the better site."""
@@ -128,6 +129,7 @@ def test_a_crashed_balancer_is_replaced_and_answers_again(sites):
     assert (lab.berlin.says(tcp=True), lab.berlin.health(), lab.berlin.fetch().site) == ("berlin", 200, "berlin")
 
 
+@pytest.mark.slow
 def test_a_move_of_the_vip_changes_no_answer(sites):
     lab = sites({"berlin": 3, "helsinki": 2}, names={"www": {"failback": "never"}}).start()
 

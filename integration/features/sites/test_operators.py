@@ -5,6 +5,8 @@ import subprocess
 import time
 from contextlib import closing
 
+import pytest
+
 from lab import wait_until
 from lab.name_servers import values
 from lab.sites import PARENT, ZONE
@@ -100,6 +102,7 @@ def metrics(agent):
     return {key: float(value) for key, value in re.findall(r"(?m)^(afloat_(?:site|dns)_.*) (\S+)$", text)}
 
 
+@pytest.mark.slow
 def test_the_survivor_tells_of_the_dead_site_by_alerts_events_and_metrics(sites):
     lab = sites()
     with closing(Webhook(lab.client)) as hook:

@@ -128,6 +128,7 @@ def test_the_record_is_right_again_after_a_cut_in_which_both_sites_wrote(sites):
     wait_for_records(lab, lab.berlin.address)
 
 
+@pytest.mark.slow
 def test_an_unfit_site_behind_a_cut_does_not_keep_clients_from_the_fit_one(sites):
     lab = prepare(sites, "knot", [], names={"www": {}, "shop": {"last_resort": "192.0.2.60"}})
     lab.start(wait=False).wait_until_fit()

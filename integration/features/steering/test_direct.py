@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from features.steering import scenes
 from lab import wait_until
 from lab.steered import DIRECT, SESSIONLESS, close
@@ -30,6 +32,7 @@ def test_servers_see_the_client_and_flows_outlive_a_new_server_and_the_holder(st
     scenes.assert_kept(udp, "UDP after the holder's death")
 
 
+@pytest.mark.slow
 def test_a_voter_that_fails_a_requirement_gets_no_new_flows(steered):
     lab = steered(members=3, serve="holder", direct=["n1", "n2", "n3"], heartbeat="200ms")
     for host in lab.lan.nodes:

@@ -62,6 +62,7 @@ def test_members_use_the_vip_before_and_after_a_move(steered: scenes.Make) -> No
     close(flows + own_flows(lab, holder.host) + own_flows(lab, standby.host))
 
 
+@pytest.mark.slow
 def test_a_members_connections_outlast_an_address_outside_its_networks(steered: scenes.Make) -> None:
     lab = start(steered, ["b1", "b2"])
     holder, [standby] = lab.holder(), lab.standbys()
@@ -77,6 +78,7 @@ def test_a_members_connections_outlast_an_address_outside_its_networks(steered: 
     scenes.assert_kept(flows, "move")
 
 
+@pytest.mark.slow
 def test_members_reach_each_others_servers_and_a_rolling_run_moves_steady_udp_flows(steered: scenes.Make) -> None:
     lab = start(steered, ["n1", "n2"])
     holder, [standby] = lab.holder(), lab.standbys()

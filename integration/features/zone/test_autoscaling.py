@@ -73,6 +73,7 @@ def test_a_new_machine_waits_for_a_recycled_name(zone):
     zone.reload()
 
 
+@pytest.mark.slow
 def test_many_servers_leave_at_once_without_a_failed_request(zone):
     *leaving, last = zone.add(4)
     succeeded(last.afloat("drain", "--detach"))

@@ -5,6 +5,8 @@ import shutil
 import time
 from pathlib import Path
 
+import pytest
+
 from lab import invariant, wait_until
 from lab.zone import Zone, ask, pool, refused, succeeded, wait_for_words
 
@@ -175,6 +177,7 @@ def test_a_server_with_listeners_of_its_own_runs_a_balancer(zone):
     assert zone.lan.client.run(*command).stdout == f"{server.name}\n"
 
 
+@pytest.mark.slow
 def test_a_server_that_is_made_a_core_member_is_told_to_be_forgotten():
     with Zone() as zone:
         (server,) = zone.start().add(1)

@@ -4,6 +4,8 @@ import contextlib
 import shutil
 import time
 
+import pytest
+
 from lab import wait_until
 from lab.zone import refused, succeeded, wait_for_words
 
@@ -36,6 +38,7 @@ def test_a_servers_orders_go_to_the_majority(zone):
     zone.wait_for_state(server.name, None)
 
 
+@pytest.mark.slow
 def test_without_any_majority_a_server_is_told_who_does_not_know(zone):
     server, _ = zone.add(2)
     succeeded(server.afloat("drain", "--detach"))
@@ -73,6 +76,7 @@ def test_one_members_silence_does_not_give_a_servers_place_to_a_copy(zone):
     wait_until(lambda: zone.rows(zone["n1"])[original.name]["heard"], 30, "the original at n1", every=0.1)
 
 
+@pytest.mark.slow
 def test_a_second_source_address_is_named_and_does_not_flap(zone):
     (server,), second = zone.add(1), "203.0.113.251"
     server.kill()

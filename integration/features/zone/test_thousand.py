@@ -26,6 +26,7 @@ def assert_short(agent):
         assert "n3" in text and len(text.splitlines()) <= 50 and len(text) < 5000, text
 
 
+@pytest.mark.slow
 def test_lists_are_short_and_pages_hold_every_server_once(zone, crowd):
     assert_short(zone["n1"])
     assert "1000 alive" in zone["n1"].afloat("members").stdout.replace(",", "")
@@ -36,6 +37,7 @@ def test_lists_are_short_and_pages_hold_every_server_once(zone, crowd):
     assert [row["name"] for page in pages for row in page["servers"]] == crowd.names
 
 
+@pytest.mark.slow
 def test_a_full_zone_refuses_another_server(zone):
     assert "limit of 1000" in refused(zone.server().join(zone.invite()))
 

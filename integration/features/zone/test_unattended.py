@@ -85,6 +85,7 @@ def test_a_server_queues_for_its_reboot_and_returns_when_it_is_healthy(zone):
                    if (one["kind"], one["subject"]) == ("undrained", second.name))
 
 
+@pytest.mark.slow
 def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
     servers = zone.add(4)
     zone.reload(cluster={"forget_after": "5s"})

@@ -48,6 +48,7 @@ def test_a_broken_server_stays_out_until_it_works_and_a_healthy_one_stays_in(sta
     troubled_site.run_on(host, scene())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trouble, remedy", [("sessions", "require_proof: no"), ("other-paths", "path: /cart")])
 def test_errors_that_spare_the_start_page_eject_only_with_the_setting_that_the_status_names(stage, trouble, remedy):
     sites, host = [Site(Cell(trouble, "backup", 1, 1, rate=10)) for _ in range(2)], stage.lan(nodes=1).nodes[0]

@@ -240,6 +240,7 @@ def test_one_of_several_is_kept(stage):
     wait_until(lambda: ask(lone)[1] == b"b1", 3, "the first of those that are left, by number")
 
 
+@pytest.mark.slow
 def test_a_silent_name_server_takes_no_server_away_and_holds_up_nothing(stage):
     stage.resolver.silent = True
     lone = stage()

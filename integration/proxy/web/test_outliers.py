@@ -64,6 +64,7 @@ def test_style_sheets_that_work_do_not_hide_a_canary_whose_pages_fail(fresh):
     wait_until(lambda: {shop.visit(client) for client in VISITORS} == {200}, 30, "the ejection", every=0.3)
 
 
+@pytest.mark.slow
 def test_a_scanner_and_shared_errors_eject_nothing_and_a_broken_server_goes_for_a_time(fresh):
     shop = Shop(fresh, "defaults: {pools: {passive: {eject: 4s, within: 5s}}}" + CONFIGURATION)
     shop.scan(3)

@@ -107,6 +107,7 @@ def test_a_signal_between_unpacking_and_configuring_leaves_the_server_off(host, 
     assert not host.path(POLICY).exists()
 
 
+@pytest.mark.slow
 def test_a_unit_of_the_hosts_own_keeps_its_state(host):
     host.path("/etc/systemd/system/nginx.service").write_text("[Service]\nExecStart=sleep 1000\n[Install]\nWantedBy=multi-user.target\n")
     host.run("systemctl", "enable", "--now", "nginx")

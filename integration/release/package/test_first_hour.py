@@ -36,6 +36,7 @@ def test_a_new_cluster_survives_a_second_init_a_new_host_name_and_a_removal(mach
     assert "connected to n1" in shell(nodes["n3"], invitation)
 
 
+@pytest.mark.slow
 def test_the_third_join_starts_the_database(machines):
     first, second, witness = machines(3, packages=PACKAGES)
     shell(first, "runuser -u postgres -- psql -c 'create table kept as select 7 as number'")

@@ -83,6 +83,7 @@ def test_from_installation_to_purge(machines):
     assert "afloat" not in machine.run("getent", "passwd").stdout + machine.run("getent", "group").stdout
 
 
+@pytest.mark.slow
 def test_no_client_is_refused_while_a_lone_balancer_restarts(machines, stage):
     (machine,) = machines(clients=1)
     machine.path("/etc/afloat/afloat.yaml").write_text(LONE.format("here"))
@@ -213,6 +214,7 @@ def test_each_node_in_turn_holds_goes_and_comes_back(machines, cut):
         assert holders(three) == [successor]
 
 
+@pytest.mark.slow
 def test_a_server_lives_by_one_pasted_line_and_no_file(machines):
     core, server = machines(2)
     configure([core])

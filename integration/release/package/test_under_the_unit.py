@@ -63,6 +63,7 @@ def test_a_rollback_that_needs_a_restart_writes_the_file(machines):
     assert done.returncode == 2 and "needs a restart of the agent" in done.stderr and "threads: 1" in file.read_text()
 
 
+@pytest.mark.slow
 def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(machines):
     (machine,) = machines()
     file = machine.path(FILE)

@@ -31,6 +31,7 @@ def installed(machine):
     return machine.run("dpkg-query", "--show", "--showformat=${Version}", "afloat").stdout
 
 
+@pytest.mark.slow
 def test_a_refusal_leaves_the_agent_running_and_the_release_is_replaced(machines):
     (machine,) = machines()
     machine.path("/etc/afloat/afloat.yaml").write_text(LONE.format("here"))
