@@ -323,6 +323,7 @@ import Testing
     ("203.0.113.0/24 via 192.0.2.1", "{to: 203.0.113.0/24, via: 192.0.2.1}"),
     ("default gw 192.0.2.1 metric 5 table main", "{to: 0.0.0.0/0, via: 192.0.2.1, metric: 5}"),
     ("default via fe80::1 dev eth0", #"{to: "::/0", via: fe80::1, interface: eth0}"#),
+    ("inet6 default dev eth0", #"{to: "::/0", interface: eth0}"#),
     (
       "src 192.0.2.100 to 203.0.113.7 dev eth1 scope link table 7",
       "{to: 203.0.113.7/32, interface: eth1, source: 192.0.2.100, table: 7}"

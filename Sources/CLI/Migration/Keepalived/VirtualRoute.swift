@@ -34,7 +34,8 @@ struct VirtualRoute {
     let table: String? = options["table"].flatMap { $0 == "main" ? nil : $0 }
     var destination: String = options["to"] ?? ""
     if destination.isOne(of: "default default6") {
-      destination = destination == "default6" || (gateway ?? source)?.family == .v6 ? "::/0" : "0.0.0.0/0"
+      let namesIPv6: Bool = destination == "default6" || line.words.contains("inet6")
+      destination = namesIPv6 || (gateway ?? source)?.family == .v6 ? "::/0" : "0.0.0.0/0"
     }
     guard let network: AddressPrefix = destination.addressPrefix, network.isNetwork, gateway != nil || interface != nil,
       [options["via"], options["source"]].compactMap(\.self).allSatisfy({
