@@ -61,7 +61,7 @@ struct ChecksAgent {
     IPAddress(v4: (onSecond ? 0xc633_6400 : 0xc000_0200) + UInt32(last))
   }
 
-  private static func network(_ address: IPAddress) -> [AddressPrefix] {
+  static func network(_ address: IPAddress) -> [AddressPrefix] {
     [AddressPrefix(address: address, length: 24)].compactMap(\.self)
   }
 

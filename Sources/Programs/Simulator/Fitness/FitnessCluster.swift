@@ -42,7 +42,7 @@ struct FitnessCluster: ~Copyable {
     self.count = count
     inboxes = Array(repeating: [], count: count)
     nodes = NodeStore(capacity: count)
-    names = (1...count).compactMap { NodeName("n\($0)") }
+    names = Self.memberNames(count: count)
     vip = .init(
       name: "web", prefer: names.shuffled(using: &random), failback: failback, isConditional: true, isGated: true,
       keepsConnections: random.chance(1, in: 2) && !needsLease, lease: needsLease ? Self.lease : nil, addresses: 1)
@@ -52,17 +52,22 @@ struct FitnessCluster: ~Copyable {
     }
   }
 
+  static func memberNames(count: Int) -> [NodeName] { (1...count).compactMap { NodeName("n\($0)") } }
+
   var needsLease: Bool { vip.lease != nil }
   var responders: [Int] { (0..<count).filter { !off.contains($0) && nodes[$0].answers(for: VIPIndex(0)) } }
 
-  /// As this host's agent publishes it.
-  func placement(at host: Int) -> Placement {
+  /// As this host's elector reports them.
+  func report(of host: Int) -> (status: ElectorStatus, links: [LinkStatus]) {
     var snapshot: StatusSnapshot = StatusSnapshot()
     nodes[host].snapshot(into: &snapshot, now: now)
     let slots: [NodeName?] = (0..<count).map { nodes[host].memberName(MemberIndex($0)) }
-    var (status, links): (ElectorStatus, [LinkStatus]) = (
-      snapshot.status(members: slots, vips: [vip.name]), snapshot.linkStatuses(slots)
-    )
+    return (snapshot.status(members: slots, vips: [vip.name]), snapshot.linkStatuses(slots))
+  }
+
+  /// As this host's agent publishes it.
+  func placement(at host: Int) -> Placement {
+    var (status, links): (ElectorStatus, [LinkStatus]) = report(of: host)
     planted?.distort(&status, &links)
     let configured: VIPConfiguration = VIPConfiguration(
       name: vip.name, addresses: [], interface: "eth0", prefer: vip.prefer, failback: .never, announce: vip.announce,

@@ -1,4 +1,4 @@
-// Partial faults under the real election. A history is a few episodes, each with a repair.
+// Partial faults under the shipped checks and the real election. A history is a few episodes, each with a repair.
 //
 // SERVED     exactly one member responds and has announced last, and it is healthy if any member is.
 // SETTLED    the VIP then stays.
@@ -8,7 +8,9 @@
 // FORETOLD   the published successor takes over from a holder that fails or is drained.
 
 internal import ClusterNode
+internal import Control
 internal import Election
+internal import Findings
 internal import Fitness
 internal import Primitives
 
@@ -16,6 +18,8 @@ package struct FitnessSimulation: ~Copyable {
   private var random: SeededRandom
   private var cluster: FitnessCluster
   private var agents: [FitnessAgent] = []
+  /// A member's report reaches the others at once, and never expires.
+  private var reports: [NodeName: NetworkSights] = [:]
   private let hasFailback: Bool
   private let planted: FitnessFault?
   private var holdersFaults: Checks = []
@@ -37,7 +41,10 @@ package struct FitnessSimulation: ~Copyable {
     let (count, hasSlowStarter, failsBack): (Int, Bool, Bool) = (
       2 + Int(random.below(4)), random.chance(1, in: 4), random.chance(1, in: 3)
     )
-    agents = (0..<count).map { FitnessAgent(silentRounds: hasSlowStarter && $0 == 0 ? 4 : 0, random: &random) }
+    let names: [NodeName] = FitnessCluster.memberNames(count: count)
+    agents = (0..<count).map {
+      FitnessAgent($0, among: names, silentRounds: hasSlowStarter && $0 == 0 ? 4 : 0, random: &random)
+    }
     cluster = FitnessCluster(count: count, failback: failsBack ? .atOnce : .never, random: &random)
     (self.random, hasFailback, planted) = (random, failsBack, fault)
   }
@@ -50,7 +57,8 @@ package struct FitnessSimulation: ~Copyable {
     case 1: cutOff()
     case 4: followVIP()
     case 5: loseSessions()
-    case 6: strikeSome([check, .steering, .uplink])
+    // The heartbeats of one other member cannot show which end of a link is at fault.
+    case 6: strikeSome([check, .steering, cluster.count > 2 ? .uplink : .pools])
     default: strikeSome([check, isLast ? .pools : .requirement(1)])
     }
     repair()
@@ -180,7 +188,9 @@ package struct FitnessSimulation: ~Copyable {
         let (passing, isDeaf): (Checks, Bool) = (
           cluster.responders.contains(host) ? holdersFaults : [], cluster.deaf.contains(host)
         )
-        let results: CheckResults = agents[host].round(passing: passing, isDeaf: isDeaf, planted: planted)
+        let (status, now): (ElectorStatus, Instant) = (cluster.report(of: host).status, cluster.now)
+        let results: CheckResults = agents[host].round(
+          status, reports: &reports, passing: passing, isDeaf: isDeaf, planted: planted, now: now)
         if agents[host].silentRounds > 0 {
           agents[host].silentRounds -= 1
         } else {

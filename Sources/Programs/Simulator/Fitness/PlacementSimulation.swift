@@ -6,7 +6,9 @@
 // AWAITED   a stop waits for a standby that has just restarted, and does not wait if no member can come.
 
 internal import ClusterNode
+internal import Control
 internal import Election
+internal import Findings
 internal import Fitness
 internal import Primitives
 
@@ -89,9 +91,9 @@ package struct PlacementSimulation: ~Copyable {
     switch trouble {
     case .off: cluster.off.insert(host)
     case .drained: cluster.command(host, .draining(true))
-    case .failsRequirement: report(host, bad: .requirement(0), .unmet(strict: false))
-    case .failsStrictRequirement: report(host, bad: .requirement(0), .unmet(strict: true))
-    case .failsCheck: report(host, bad: .pools)
+    case .failsRequirement: report(host, .unmet(strict: false))
+    case .failsStrictRequirement: report(host, .unmet(strict: true))
+    case .failsCheck: report(host, isPoolDown: true)
     case .noCarrier: cluster.command(host, .vipCarrier(VIPIndex(0), up: false))
     case .unlinked:
       cluster.cuts.formUnion(
@@ -100,9 +102,12 @@ package struct PlacementSimulation: ~Copyable {
     }
   }
 
-  private mutating func report(_ host: Int, bad: Checks = [], _ verdict: RequirementVerdict = .met) {
-    cluster.command(
-      host, .checks(VIPIndex(0), CheckResults(bad: bad, good: Checks([.requirements, .pools]).subtracting(bad))))
+  private mutating func report(_ host: Int, _ verdict: RequirementVerdict = .met, isPoolDown: Bool = false) {
+    var results: CheckResults = CheckResults(good: .requirements)
+    if case .unmet = verdict { results.bad = .requirement(0) }
+    let status: ElectorStatus = cluster.report(of: host).status
+    results.add(FitnessCollectors.lastingFacts(of: host, isPoolDown: isPoolDown, among: cluster.names, status))
+    cluster.command(host, .checks(VIPIndex(0), results))
     cluster.command(host, .requirements(VIPIndex(0), verdict))
   }
 
@@ -135,7 +140,7 @@ package struct PlacementSimulation: ~Copyable {
   /// The holder and the healthy standbys fail one requirement together, so a last resort may be next.
   private mutating func shareFault() {
     cluster.note("all healthy members fail a requirement")
-    for host in hosts where troubles[host] == nil { report(host, bad: .requirement(0), .unmet(strict: false)) }
+    for host in hosts where troubles[host] == nil { report(host, .unmet(strict: false)) }
     pass(.seconds(2))
     if cluster.responders == [holder] { replaceHolder(byDrain: random.chance(1, in: 2)) }
   }
