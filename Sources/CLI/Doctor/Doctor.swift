@@ -306,6 +306,8 @@ package struct Doctor: Sendable {
     if !network.interfaces.isEmpty {
       findings += InterfacesLook.judge(network, cluster, agentRuns: agent != nil)
       findings += SteeringLook.look(network, cluster)
+      let paths: PathsMode = configuration?.cluster?.paths ?? .act
+      findings += GroupLook.look(network, cluster, heedsPaths: paths == .act)
     }
     let silent = (agent?.zone?.someSilent ?? []).compactMap { $0.address.flatMap { IPAddress($0) } }
     let served = configuration.map { DirectLook.listeners(of: $0, servedAt: network.addresses, labels: []) } ?? []
