@@ -60,7 +60,8 @@ extension NodeCore {
         let (own, told): (Grades, Grades) = (
           candidacies[part, selfIndex].knownGrades, candidacies[part, member].knownGrades
         )
-        ours.bad.formUnion(own.bad)
+        // Only a holder is graded by its binds, so that fault says nothing about the rival.
+        ours.bad.formUnion(isHolder ? own.bad.subtracting(.listeners) : own.bad)
         ours.good.formUnion(isHolder ? told.bad : own.good.intersection(told.bad))
         theirs.bad.formUnion(told.bad)
         if !isHolder { advisory.formUnion(vips[part.value].fitness.advisory) }
@@ -87,6 +88,20 @@ extension NodeCore {
       ? Candidacy.recoveringPriority : nil
   }
 
+  /// Nobody hears this node, and it misses a gateway that another member reaches. It must then fall silent like a deaf one,
+  /// because its responses on a group's other network would keep that member from taking over.
+  private func isMuteInGroup(_ vip: VIPIndex, now: Instant) -> Bool {
+    guard !vips[vip.value].group.isEmpty, members.isUnacknowledged(now: now) else { return false }
+    return vips[vip.value].group.contains { part in
+      let missed: Checks = candidacies[part, selfIndex].knownGrades.bad.intersection(.gateways)
+        .subtracting(vips[part.value].fitness.advisory)
+      return (0..<memberCount).contains { other in
+        other != selfIndex.value && members.isAlive(MemberIndex(other))
+          && !candidacies[part, MemberIndex(other)].knownGrades.good.isDisjoint(with: missed)
+      }
+    }
+  }
+
   private mutating func ownGrades(_ vip: VIPIndex, _ reason: Ineligibility?, now: Instant) -> Grades {
     let slot: Int = vip.value
     var situation: OwnFitness.Situation = OwnFitness.Situation()
@@ -105,6 +120,9 @@ extension NodeCore {
     for other in 0..<memberCount where other != selfIndex.value && members.isAlive(MemberIndex(other)) {
       situation.hearsMember = true
       break
+    }
+    if situation.isHolder, isMuteInGroup(vip, now: now) {
+      (situation.isLinkSilent, situation.hearsMember) = (true, false)
     }
     var grades: Grades = vips[slot].fitness.grades(in: situation, now: now)
     // The end of its lease silences such a holder.

@@ -44,7 +44,7 @@ package struct MemberChecks: Sendable {
     witnesses.followReports(view, plan)
     let events: [NetworkBook.Event] = book.note(
       view.links, sights: view.sights, alike: plan.alikeMembers(view), unused: witnesses.unusedPorts(plan),
-      own: (plan.node, plan.cluster.members.count > 1 && view.isAlone(plan.node)), now: view.now)
+      own: (plan.node, view.missesAll(plan)), now: view.now)
     serving.follow(view, plan)
     witnesses.followClients(arrivals, host, view, plan, book)
     var report: NetworkSights = NetworkSights(

@@ -27,6 +27,12 @@ package struct CheckView: Sendable {
   package func isAlone(_ node: NodeName) -> Bool {
     elector?.members.allSatisfy { $0.name == node || $0.state == .dead } == true
   }
+
+  /// With slow heartbeats, this begins seconds before `isAlone`.
+  func missesAll(_ plan: CheckPlan) -> Bool {
+    plan.cluster.members.count > 1
+      && elector?.members.allSatisfy { $0.name == plan.node || $0.state == .dead || $0.state == .suspect } == true
+  }
 }
 
 /// The last results of the slow collectors.

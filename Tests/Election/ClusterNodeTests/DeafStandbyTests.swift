@@ -119,6 +119,15 @@ private let web: VIPIndex = VIPIndex(0)
     #expect(bench.holders() == [0])
   }
 
+  @Test func `keeps the VIP from a deaf standby with a fault, also if a helper is bound to one address`() {
+    var bench: Bench = cluster(count: 2)
+    bench.command(1, .checks(web, CheckResults(bad: .listeners)))
+    bench.command(0, .checks(web, CheckResults(bad: .ports)))
+    bench.cut = [[1, 0]]
+    bench.run(ElectionLimits.deafRivalGrace * 3)
+    #expect(bench.holders() == [0, 1] && lastAnnouncer(bench) == 1 && bench.acquisitions().map(\.node) == [0])
+  }
+
   @Test func `keeps the VIP for as long as a third member hears it`() {
     var bench: Bench = cluster(count: 3)
     bench.cut = [[1, 0], [2, 0]]

@@ -10,9 +10,9 @@ private let both: [VIPIndex] = [VIPIndex(0), VIPIndex(1)]
 
 @Suite struct `A group of two VIPs` {
   /// The files of the nodes in `without` lack the group.
-  private func cluster(failback: FailbackRule = .never, without: [Int] = []) -> Bench {
-    var bench: Bench = Bench(count: 3, failback: failback, vips: 2, gated: true, keepsConnections: true)
-    for node in 0..<3 {
+  private func cluster(count: Int = 3, failback: FailbackRule = .never, without: [Int] = []) -> Bench {
+    var bench: Bench = Bench(count: count, failback: failback, vips: 2, gated: true, keepsConnections: true)
+    for node in 0..<count {
       for vip in both { bench.command(node, .checks(vip, CheckResults(good: .ports))) }
       guard !without.contains(node) else { continue }
       var configuration: ClusterConfiguration = bench.configurations[node]
@@ -38,6 +38,18 @@ private let both: [VIPIndex] = [VIPIndex(0), VIPIndex(1)]
     #expect(places(bench) == [[1], [1]])
     bench.run(.seconds(5))
     #expect(bench.acquisitions().map(\.node) == [1, 1])
+  }
+
+  @Test(arguments: [true, false])
+  func `falls silent on an unheard holder that misses a gateway, unless the standby misses it too`(isShared: Bool) {
+    var bench: Bench = cluster(count: 2)
+    let missed: CheckResults = CheckResults(bad: .gateway(.v4))
+    bench.cut = [[0, 1]]
+    bench.command(1, .checks(both[0], isShared ? missed : CheckResults(good: .gateway(.v4))))
+    bench.run(.milliseconds(500))
+    bench.command(0, .checks(both[0], missed))
+    bench.run(.milliseconds(100))
+    #expect(both.map { bench.nodes[0]?.answers(for: $0) } == [isShared, isShared])
   }
 
   @Test(arguments: both) func `skips a standby with a fault of either VIP`(vip: VIPIndex) {

@@ -32,7 +32,9 @@ struct PortWitnesses: Sendable {
   mutating func followReports(_ view: CheckView, _ plan: CheckPlan) {
     for (member, seen) in view.sights { told[member] = seen.servedPorts.map { ($0, view.now) } }
     told = told.filter { view.now - $0.value.at < Self.reportLifetime }
-    served = Set(told.values.flatMap(\.ports)).filter { plan.plainAddresses.contains($0.address) }.sorted {
+    // A deaf member gets no reports, and must go on finding that it drops these ports.
+    let kept: [Endpoint] = view.missesAll(plan) ? served.filter { own.listening.contains($0.port) } : []
+    served = Set(told.values.flatMap(\.ports) + kept).filter { plan.plainAddresses.contains($0.address) }.sorted {
       ($0.port, $0.address) < ($1.port, $1.address)
     }
     services.note(
