@@ -64,6 +64,7 @@ package struct ChecksSimulation: ~Copyable {
     simulation.pass(seconds: healthySeconds)
     simulation.strike()
     let state: String = simulation.judge()
+    simulation.waitAnHour()
     simulation.repair()
     return Outcome(
       violation: simulation.violation.map { "seed \(seed): \($0)" }, log: simulation.cluster.log,
@@ -154,6 +155,18 @@ package struct ChecksSimulation: ~Copyable {
     }
     return
       "\"seconds\": \(ChecksOracle.deadline(of: story)), \"holder\": \(holder), \"fails\": \(fails), \"ok\": \(isOK)"
+  }
+
+  /// Reports expire, but a member that drops all input must not get the VIP by waiting.
+  private mutating func waitAnHour() {
+    guard let outage = story.outage, outage.kind == .dropsAll, story.rules.isEmpty, cluster.target != outage.member
+    else { return }
+    cluster.note("an hour passes")
+    (isJudging, skipped) = (false, skipped + .seconds(3_700))
+    for _ in 0..<Self.outageDelay {
+      pass(seconds: 1)
+      if cluster.target == outage.member { fail("STAY: after an hour, the deaf n\(outage.member + 1) has the VIP") }
+    }
   }
 
   private mutating func repair() {
