@@ -80,19 +80,14 @@ import Testing
 }
 
 @Suite struct `Removals in a simulated cluster` {
-  /// The search ends at the first violation. Only every fourth history of a database removes it member by member.
+  /// `afloat-sim --service database|unit --seeds 5000 --plant NAME` finds a new seed.
   @Test(arguments: [
-    ("ends-alone", true), ("ends-deposed", true), ("ends-alone", false), ("starts-unasked", false),
-    ("votes-after-removal", false),
+    ("ends-alone", true, 41), ("ends-deposed", true, 49), ("ends-alone", false, 6), ("starts-unasked", false, 8),
+    ("votes-after-removal", false, 1992),
   ])
-  func `show a planted fault`(name: String, hasData: Bool) throws {
-    let fault = try #require(ServiceFaults.all.first { $0.name == name }?.fault)
-    let isFound = (UInt64(1)...2_000).contains { seed in
-      var setup = ServiceSimulationSetup(seed: seed)
-      setup.faults = fault
-      return hasData
-        ? seed % 4 == 1 && ServiceSimulation.run(setup).violation != nil : UnitSimulation.run(setup).violation != nil
-    }
-    #expect(isFound)
+  func `show a planted fault`(name: String, hasData: Bool, seed: UInt64) throws {
+    var setup = ServiceSimulationSetup(seed: seed)
+    setup.faults = try #require(ServiceFaults.all.first { $0.name == name }?.fault)
+    #expect((hasData ? ServiceSimulation.run(setup) : UnitSimulation.run(setup)).violation != nil)
   }
 }
