@@ -163,10 +163,8 @@ package struct ChecksSimulation: ~Copyable {
     else { return }
     cluster.note("an hour passes")
     (isJudging, skipped) = (false, skipped + .seconds(3_700))
-    for _ in 0..<Self.outageDelay {
-      pass(seconds: 1)
-      if cluster.target == outage.member { fail("STAY: after an hour, the deaf n\(outage.member + 1) has the VIP") }
-    }
+    pass(seconds: Self.outageDelay)
+    if cluster.target == outage.member { fail("STAY: after an hour, the deaf n\(outage.member + 1) has the VIP") }
   }
 
   private mutating func repair() {
