@@ -49,7 +49,7 @@ class Module:
         copies = [self._output / name for name in self.testable_imports() if name in copied]
         flags = [word for place, flag in enumerate(self._arguments) if flag in KEPT_FLAGS for word in self._arguments[place:place + 2]]
         flags += [flag for flag in self._arguments if flag.startswith("-I/")]
-        command = [*COMPILER, "-c", "-wmo", "-O" if self.name in OPTIMIZED else "-Onone", "-gline-tables-only",
+        command = [*COMPILER, "-c", "-wmo", "-O" if self.name in OPTIMIZED else "-Onone", "-gnone",
                    "-warnings-as-errors", "-parse-as-library", "-module-name", self.name, *options,
                    *(f"-I{one}" for one in [*copies, self._modules]), *flags, *self._sources, "-o", str(self.object)]
         inputs = [*map(Path, self._sources), *sorted(self._modules.glob("*.swiftmodule")), *(one / "module.o" for one in copies)]
