@@ -6,7 +6,8 @@ from lab import wait_until
 from support.gateways import SERVER, Flow, Outside
 
 PAGE = "guides/gateway.md"
-NOT_RUN = {"apt install": "the lab's machines come with the packages"}
+NOT_RUN = {"apt install": "the lab's machines come with the packages",
+           "afloat doctor": "the limits only mention its warning"}
 
 
 def wait_for_copies(standby, count):

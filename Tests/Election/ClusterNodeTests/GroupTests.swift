@@ -49,7 +49,7 @@ private let both: [VIPIndex] = [VIPIndex(0), VIPIndex(1)]
     bench.run(.milliseconds(500))
     bench.command(0, .checks(both[0], missed))
     bench.run(.milliseconds(100))
-    #expect(both.map { bench.nodes[0]?.answers(for: $0) } == [isShared, isShared])
+    #expect(both.map { bench.nodes[0]?.node.answers(for: $0) == true } == [isShared, isShared])
   }
 
   @Test(arguments: both) func `skips a standby with a fault of either VIP`(vip: VIPIndex) {

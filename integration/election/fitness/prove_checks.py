@@ -18,9 +18,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from judge.network import ip
 from lab import Agent, Cluster, Host, Lan, wait_until
 from lab.agent import executables
+from lab.lan import _ip
 
 Story = dict[str, Any]
 GATEWAY, SECOND_GATEWAY = "192.0.2.1", "198.51.100.1"
@@ -52,9 +52,9 @@ class Replay:
         cleanup.callback(self.cluster.stop)
 
     def build_cluster(self) -> Cluster:
-        ip(self.router, f"addr add {GATEWAY}/24 dev eth0", *(f"addr add {one}/32 dev lo" for one in CLIENTS + SCANNERS))
+        _ip([f"addr add {GATEWAY}/24 dev eth0", *(f"addr add {one}/32 dev lo" for one in CLIENTS + SCANNERS)], self.router.namespace)
         for host in self.lan.nodes:
-            ip(host, f"route add default via {SECOND_GATEWAY if self.story['outer'] else GATEWAY}")
+            _ip([f"route add default via {SECOND_GATEWAY if self.story['outer'] else GATEWAY}"], host.namespace)
             host.run("sysctl", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0")
             for port in self.ports:
                 self.serve(host, port)
@@ -67,7 +67,7 @@ class Replay:
             subprocess.run(["ip", "-n", self.lan.switch, "-batch", "-"], text=True, check=True,
                            input=f"link add {name}-b type veth peer name eth1 netns {self.router.namespace}\n"
                                  f"link set {name}-b master br1 up\n")
-            ip(self.router, f"addr add {SECOND_GATEWAY}/24 dev eth1", "link set eth1 up")
+            _ip([f"addr add {SECOND_GATEWAY}/24 dev eth1", "link set eth1 up"], self.router.namespace)
             options |= {"interface": "eth1", "group": "both"}
             others = [f"  inner: {{addresses: [192.0.2.100/24], group: both, prefer: {shared['prefer']}}}"]
         return Cluster(self.lan, heartbeat="200ms", vip=self.vip, vip_options=options, vips=others, cluster={"transport": "unicast"})

@@ -71,8 +71,10 @@ def assert_saved_first(old, new):
 
 
 def standby_of(leader, machines):
-    wait_until(lambda: leader.run("afloat", "services").stdout.count("could take over") == 2, 20, "two nodes that stand by")
-    return next(one for one in machines if one is not leader)
+    standby = next(one for one in machines if one is not leader)
+    wait_until(lambda: all(one.run("afloat", "services").stdout.count("could take over") == 2 for one in (leader, standby)), 20,
+               "two nodes that stand by")
+    return standby
 
 
 def starts_by_hand(machine):
