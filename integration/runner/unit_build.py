@@ -16,7 +16,7 @@ from typing import Any
 # The flags that a module gets from Package.swift and from its C dependencies, each with one value.
 KEPT_FLAGS = ("-Xcc", "-I", "-swift-version", "-enable-upcoming-feature", "-package-name", "-module-cache-path")
 # Their property tests would run many times longer without the optimiser.
-OPTIMIZED = ("Balancing", "HTTP1")
+OPTIMIZED = ("Balancing", "HTTP1", "HealthTests")
 COMPILER = ("packaging/tuned", "swiftc", "-Xfrontend", "-disable-llvm-verify")
 MAIN = "import Testing\nawait Testing.__swiftPMEntryPoint() as Never\n"
 

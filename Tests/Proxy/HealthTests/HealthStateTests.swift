@@ -1,9 +1,8 @@
 // Rise, fall and the times between checks.
 
+import Health
 import Primitives
 import Testing
-
-@testable import Health
 
 @Suite struct HealthStateTests {
   static let settings = HealthSettings(
@@ -48,7 +47,7 @@ import Testing
   func firstSuccess() {
     var state = HealthState(settings: Self.settings, now: Self.at(0), seed: 1)
     let change = state.handle(.success("200 in 1 ms"), now: Self.at(1))
-    #expect(change == HealthChange(verdict: .up, cause: "the first check succeeded: 200 in 1 ms"))
+    #expect(change?.verdict == .up && change?.cause == "the first check succeeded: 200 in 1 ms")
     #expect(state.since == Self.at(1))
     #expect(within(state, of: .seconds(2), after: Self.at(1)))
   }
@@ -57,7 +56,7 @@ import Testing
   func firstFailure() {
     var state = HealthState(settings: Self.settings, now: Self.at(0), seed: 1)
     let change = state.handle(.failure("connection refused"), now: Self.at(1))
-    #expect(change == HealthChange(verdict: .down, cause: "the first check failed: connection refused"))
+    #expect(change?.verdict == .down && change?.cause == "the first check failed: connection refused")
     #expect(within(state, of: .milliseconds(500), after: Self.at(1)))
   }
 
@@ -75,7 +74,7 @@ import Testing
     #expect(state.handle(.failure("status 500"), now: Self.at(5)) == nil)
     #expect(state.verdict == .up)
     let change = state.handle(.failure("no answer within 1 s"), now: Self.at(6))
-    #expect(change == HealthChange(verdict: .down, cause: "3 checks in a row failed: no answer within 1 s"))
+    #expect(change?.verdict == .down && change?.cause == "3 checks in a row failed: no answer within 1 s")
     #expect(within(state, of: .milliseconds(500), after: Self.at(6)))
     #expect(state.handle(.failure("still"), now: Self.at(7)) == nil)
     #expect(state.lastCheck == "still" && state.since == Self.at(6))
