@@ -81,6 +81,7 @@ def complaints(afloat, tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_every_map_has_the_documented_keys(complaints):
     faults = []
     for path in PATHS:

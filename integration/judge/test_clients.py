@@ -69,6 +69,7 @@ def wait_for_critical(scene, words):
     assert reports.status(scene.nodes[-1]) == "CRITICAL node_cannot_serve"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind, family", [(DualStack, 6), (Published, 4), (WithoutGate, 4)])
 def test_a_holder_whose_replies_are_lost_hands_over(kind, family):
     with running(kind) as scene, losing_replies(scene, scene.nodes[:1], family):

@@ -62,6 +62,7 @@ def site():
                     agent.stop()
 
 
+@pytest.mark.slow
 def test_the_map_shows_both_sites_and_the_answer(site, page):
     page.wait_for("#sites .link", "round trip")
     page.wait_for("#sites li .place", "active for www")
@@ -76,6 +77,7 @@ def test_the_map_shows_both_sites_and_the_answer(site, page):
     page.inspect("sites-phone-dark", PHONE, "dark")
 
 
+@pytest.mark.slow
 def test_an_unfit_site_shows_its_way_to_the_other_without_buttons(site, page):
     site.backends[0].fall_ill()
     try:
@@ -89,6 +91,7 @@ def test_an_unfit_site_shows_its_way_to_the_other_without_buttons(site, page):
     page.wait_for("#names", "berlin: healthy")
 
 
+@pytest.mark.slow
 def test_a_dead_site_turns_silent_and_its_name_moves(site, page):
     page.wait_for(ANSWER, "helsinki")
     page.wait_for("#names", "berlin: healthy")

@@ -49,6 +49,7 @@ def test_the_named_successor_takes_over_and_an_unfit_standby_refuses_the_drain(s
     assert n2.query("status")["drains"] == []
 
 
+@pytest.mark.slow
 def test_a_run_and_a_reboot_keep_a_member_drained_that_has_lost_a_requirement(stage):
     cluster = with_files(stage, 2, prefer="[n1, n2]")
     n1, n2 = cluster.agents
@@ -125,6 +126,7 @@ def test_a_backup_server_keeps_a_strict_vip(stage):
     assert "VIP web would have no holder" in refusal(holder, 1, "server", "app/b2", "maint")
 
 
+@pytest.mark.slow
 def test_an_outage_of_the_whole_pool_moves_nothing_although_the_holder_notices_it_first(stage):
     check = "{http: /healthz, every: 1s, timeout: 300ms, fast: 100ms, down: 500ms}"
     cluster = stage.cluster(nodes=2, backends=1, vip_options={"requires": "[{pool: app}]"}, pool_options={"check": check})

@@ -73,6 +73,7 @@ def test_a_rule_moves_the_vip_to_a_standby_whose_program_binds_single_addresses(
         wait_until(lambda: not visit(cluster, 81) and standby.holder() == standby.name, 30, "the move", every=0.3)
 
 
+@pytest.mark.slow
 def test_a_ban_and_a_rate_limit_cause_nothing(stage):
     cluster, holder, standby = pair(stage)
     add_rule(standby, f"ip saddr {holder.host.address} tcp dport 80 reject")

@@ -261,6 +261,7 @@ def test_vm_fast_warns_of_nat_and_of_a_missing_gate(stage):
     assert not warns(sound, "status") and not warns(sound, "check", sound.configuration)
 
 
+@pytest.mark.slow
 def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     cluster, holder, guest = scene
     host = holder.host

@@ -19,6 +19,7 @@ def replays(agent):
     return sum(one.get("dropped", {}).get("replayed", 0) for one in [agent.query("status") or {}])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["cable", "silent"])
 @pytest.mark.parametrize("transport", ["multicast", "unicast"])
 @pytest.mark.quiet

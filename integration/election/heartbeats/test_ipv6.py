@@ -27,6 +27,7 @@ def flags(host, address):
     return line.split()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("heartbeats", ["IPv4", "IPv6", "IPv6 unicast"])
 def test_a_vip_of_both_families_moves_as_one(stage, heartbeats):
     member = (lambda node: node.address) if heartbeats == "IPv4" else (lambda node: f'"{node.address6}"')

@@ -18,6 +18,7 @@ def sent(host, seconds=1.0):
     return sum(int(first) >= 224 for first in targets), sum(int(first) < 224 for first in targets)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("direction", ["everywhere", "from the holder", "to the holder"])
 @pytest.mark.quiet
 def test_a_switch_that_drops_multicasts_moves_nothing(stage, direction):

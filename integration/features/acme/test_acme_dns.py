@@ -79,6 +79,7 @@ def world(request, stage, authority_on):
     print(made.agent.afloat("status").stdout, lab.logs())
 
 
+@pytest.mark.slow
 def test_bind_proves_a_wildcard_and_its_domain_beside_a_bought_certificate(world):
     site, agent = world.lab.berlin, world.agent
     world.publish("* CNAME static.example.net.", "*.eu CNAME proofs", "_acme-challenge.eu CNAME proofs", 'proofs 0 TXT "foreign"')

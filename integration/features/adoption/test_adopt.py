@@ -104,6 +104,7 @@ def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     undo_with_open_listeners(stage, holder="n1")
 
 
+@pytest.mark.slow
 @pytest.mark.quiet
 def test_an_undoing_brings_the_vip_back_from_a_backup(stage):
     """The move is a real gap, which any stall of the successor prolongs."""

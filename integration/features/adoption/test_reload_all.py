@@ -3,6 +3,8 @@
 import time
 from pathlib import Path
 
+import pytest
+
 from lab import wait_until
 from lab.agent import keygen
 from lab.routed import frozen
@@ -10,6 +12,7 @@ from lab.routed import frozen
 MORE = ["  mail: {addresses: [192.0.2.101/24]}"]
 
 
+@pytest.mark.slow
 def test_a_file_is_applied_everywhere_or_nowhere(stage):
     cluster = stage.cluster(heartbeat="100ms")
     n1, n2, n3 = cluster.agents

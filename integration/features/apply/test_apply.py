@@ -137,6 +137,7 @@ def test_a_page_that_was_edited_in_place_goes_back_with_a_failed_trial(members):
     assert cluster["n2"].afloat("config", "rollback", "v9", "--all").returncode == 2
 
 
+@pytest.mark.slow
 def test_refusals_change_nothing(members):
     cluster = members()
     cases = [(cluster.text + "pols: {}\n", 2, "draft-n1.yaml:"),
@@ -167,6 +168,7 @@ def test_refusals_change_nothing(members):
     assert cluster.have(cluster.text)
 
 
+@pytest.mark.slow
 def test_a_member_that_was_away_catches_up_and_keeps_its_hand_edit(members):
     cluster = members()
     cluster["n3"].stop()
@@ -314,6 +316,7 @@ def test_a_file_that_turns_all_clients_away_is_undone(members):
         cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_changes_that_need_a_restart_are_checked_and_explained(members):
     cluster = members(count=2)
     done = cluster.apply(cluster.text.replace("n2: 192.0.2.12", "n2: 192.0.2.21"), "--watch", "0")

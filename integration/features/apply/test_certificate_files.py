@@ -66,6 +66,7 @@ def test_renewals_and_revocations_are_not_taken_back(members):
     succeeded(cluster.apply(text))
 
 
+@pytest.mark.slow
 def test_an_untrusted_certificate_is_undone_although_it_was_served_before_the_trial(members):
     cluster = members(count=1)
     text, path = with_https(cluster), cluster.file("n1", "certs/site.pem")

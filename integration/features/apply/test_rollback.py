@@ -2,10 +2,13 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from lab import wait_until
 from lab.zone import refused, succeeded
 
 
+@pytest.mark.slow
 def test_a_rollback_after_a_missed_version_a_local_rollback_and_during_a_trial(members):
     cluster = members()
     good, bad = (cluster.text + f"balancer: {{stop_timeout: {seconds}s}}\n" for seconds in (7, 8))

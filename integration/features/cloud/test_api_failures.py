@@ -9,6 +9,7 @@ from lab.cloud import STRANGER
 from lab.zone import succeeded
 
 
+@pytest.mark.slow
 def test_a_wrong_token_shows_everywhere_and_moves_nothing(in_cloud):
     cluster = in_cloud("digitalocean", vip_options=PREFER, heartbeat="300ms")
     holder, standby, _ = roles(cluster)

@@ -57,6 +57,7 @@ def children(agent):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider,reach,name,fields", WRITES, ids=[f"{one[0]}-{one[1]}" for one in WRITES])
 def test_one_write_fetches_the_address_and_a_reload_finds_obstacles(single, provider, reach, name, fields):
     cluster, cloud, agent = single(provider, reach)
@@ -131,6 +132,7 @@ def test_a_call_that_outlasts_its_nodes_tenure_writes_no_more(in_cloud):
     assert cloud.writes(old.name, since) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider,identity", [("aws", "eni-4701"), ("hetzner", 4701), ("digitalocean", 4701)])
 def test_ids_name_a_machine_that_its_address_does_not(single, provider, identity):
     cluster, cloud, agent = single(provider)

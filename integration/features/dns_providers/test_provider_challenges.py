@@ -16,6 +16,7 @@ from support.acme_authority import Authority
 OTHER = "customer.example"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Route53, Cloudflare])
 def test_two_domains_get_certificates_and_a_foreign_value_stays(hosted, kind):
     lab, host = hosted(kind, [PARENT, OTHER], nodes={"berlin": 1})

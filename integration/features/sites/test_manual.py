@@ -57,6 +57,7 @@ def test_a_lone_restart_waits_for_a_move_and_two_moves_are_a_conflict(sites):
     assert set(pages) == {"helsinki"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("when_split, name, nodes", [("serve", MANUAL, 2), ("majority", {"failback": "never"}, 1)])
 def test_a_planned_move_fails_no_request(sites, when_split, name, nodes):
     lab = sites({"berlin": nodes, "helsinki": 1}, when_split=when_split, names={"www": name, "shop": name},

@@ -45,6 +45,7 @@ def updates(site):
     return (site.agent.query("dns") or {}).get("updates") or {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["bind", "knot"])
 def test_the_active_site_writes_each_answer_and_nothing_else(sites, kind):
     old = ["www A 192.0.2.1", "www A 192.0.2.2", "www AAAA 2001:db8::1", 'www TXT "kept"', f"shop CNAME {STATIC}."]

@@ -61,6 +61,7 @@ def test_a_new_installation_replaces_an_unreachable_server_once(zone):
     wait_until(lambda: not old.key_file.exists(), 20, "the end of the old key")
 
 
+@pytest.mark.slow
 def test_a_server_queues_for_its_reboot_and_returns_when_it_is_healthy(zone):
     first, second, _ = zone.add(3)
     succeeded(first.afloat("drain"))

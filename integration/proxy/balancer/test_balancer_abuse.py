@@ -186,6 +186,7 @@ def test_random_bytes_get_an_answer_or_an_end():
             assert client.get()[0] == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["heads", "bodies", "readers"])
 def test_thousands_of_slow_clients_cost_little_memory(kind):
     count = 500 if kind == "readers" else 2_000

@@ -59,6 +59,7 @@ def under_load(cluster):
             running.result()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("event", ["drain", "move", "stop"])
 def test_streams_and_requests_survive_the_departure_of_the_vip(stage, tmp_path, event):
     write_files(tmp_path)

@@ -49,6 +49,7 @@ def test_a_forged_cookie_chooses_no_server(stage):
         assert fresh.startswith("AFLOAT="), "an unknown value is replaced"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["affinity: source", "balance: {hash: source}"])
 def test_a_source_keeps_its_server_on_every_node(stage, how):
     key, value = how.split(": ", 1)

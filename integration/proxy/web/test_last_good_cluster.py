@@ -3,6 +3,8 @@
 import base64
 from contextlib import closing
 
+import pytest
+
 from lab import Cluster, wait_until
 from lab.agent import VIP
 from support.browser import Browser
@@ -28,6 +30,7 @@ def copies(agent):
     return (agent.query("cache") or {}).get("copies")
 
 
+@pytest.mark.slow
 def test_visitors_see_their_pages_while_the_application_is_dead(stage):
     lan = stage.lan(nodes=2, backends=1)
     application = Server(lan.backends[0], request_loop(respond))

@@ -108,6 +108,7 @@ def test_no_client_is_refused_while_a_lone_balancer_restarts(machines, stage):
     assert client.run("curl", "-s", "-m", "10", f"http://{machine.host.address}/", check=False).returncode == 7
 
 
+@pytest.mark.slow
 def test_a_killed_process_comes_back_and_leaves_no_address(machines):
     (machine,) = machines()
     configure([machine])

@@ -4,6 +4,8 @@ import json
 import re
 import subprocess
 
+import pytest
+
 from lab import executables
 from support import ROOT
 
@@ -12,6 +14,7 @@ def run(*command, **options):
     return subprocess.run(command, capture_output=True, text=True, check=True, **options).stdout
 
 
+@pytest.mark.slow
 def test_lintian_finds_no_error_and_the_package_is_small(package):
     run("lintian", "--allow-root", "--fail-on", "error", package)
     assert int(run("dpkg-deb", "--field", package, "Installed-Size")) * 1024 <= 100e6
