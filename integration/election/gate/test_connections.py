@@ -41,7 +41,7 @@ def is_well(agent):
     return (agent.query("status") or {}).get("verdict") == "OK"
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", [kind if kind == "both" else pytest.param(kind, marks=pytest.mark.slow) for kind in KINDS])
 def test_established_connections_and_new_clients_do_not_notice_a_move(stage, kind):
     cluster, addresses = echo_cluster(stage, kind)
     client = cluster.lan.client
