@@ -96,7 +96,9 @@ struct RollingCommand: ParsableCommand {
   func run() throws {
     var run = try ask()
     let warnings = run.warnings
-    for warning in warnings where !connection.json { Terminal.write("warning: \(Words.printable(warning))\n") }
+    for warning in warnings where !connection.json {
+      Terminal.write(connection.views.lines("warning: \(Words.printable(warning))"))
+    }
     if !(check || detach || status) {
       if cancel, run.state == .stopping, !connection.json {
         Terminal.write(

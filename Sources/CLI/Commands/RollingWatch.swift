@@ -73,5 +73,7 @@ struct RollingWatch {
   }
 
   /// With --json, standard output has the result alone.
-  private func say(_ line: String) { Terminal.write(Words.printable(line) + "\n", toError: connection.json) }
+  private func say(_ line: String) {
+    Terminal.write(connection.views.lines(Words.printable(line)), toError: connection.json)
+  }
 }

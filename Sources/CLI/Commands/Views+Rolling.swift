@@ -19,6 +19,9 @@ extension Views {
         "afloat rolling --cancel          ends the run",
       ]
     }
-    return lines.map { Words.printable($0) + "\n" }.joined()
+    return lines.map { line in
+      let text: Substring = line.drop { $0 == " " }
+      return self.lines(Words.printable(String(text)), indent: line.count - text.count)
+    }.joined()
   }
 }

@@ -42,8 +42,11 @@ package struct DrainView: ClusterReading, Sendable {
       of: node, sinceUnixNanoseconds: drain?.sinceUnixNanoseconds, members: present, reports: reports,
       now: Clock.monotonic)
     guard let held: [String] = reports[node]?.report.vipsHeld, !held.isEmpty else { return progress }
-    progress.vipsWithoutRelief = electedVIPs.filter { held.contains($0.name) && placement(of: $0).relief == nil }.map(
-      \.name)
+    // The report may be older than a handover.
+    progress.vipsWithoutRelief = electedVIPs.filter { held.contains($0.name) }.compactMap { vip in
+      let present = placement(of: vip)
+      return present.holder == node && present.relief == nil ? vip.name : nil
+    }
     return progress
   }
 

@@ -408,9 +408,9 @@ struct ServerRegistry {
     let cause: String =
       switch server.ordered {
       case .ready where server.health.verdict == .down:
-        "set to ready by an operator, but its checks fail: \(server.health.lastCheck)"
-      case .ready: "set to ready by an operator"
-      case .drain: "drained by an operator"
+        "set to ready, but its checks fail: \(server.health.lastCheck)"
+      case .ready: "set to ready"
+      case .drain: "set to drain"
       case .maint: "put into maintenance by an operator"
       }
     return ServerChange(index: index, cause: cause, isTold: server.pendingOrder == nil)

@@ -71,7 +71,8 @@ extension ZoneCore {
       return Condition(
         .zoneWarning, .zone,
         "\(names.shortList) \(names.count == 1 ? "was cut off, and has" : "were cut off, and have") missed \(run)",
-        remedy: "repeat it with afloat rolling --node \(names[0])",
+        remedy:
+          "repeat it \(names.count == 1 ? "with" : "for each, as in") afloat rolling --node \(names[0]) -- COMMAND",
         nodes: Array(names.prefix(APIZoneSummary.maximumNamedCount)))
     }
   }
