@@ -31,6 +31,9 @@ struct FirewallSchedule: Sendable {
   /// The last read may be outdated, or may have seen a half-loaded set of rules.
   mutating func hurry(now: Instant) { currentAt = now - Self.longestDelay }
 
+  /// The holder waits only a few seconds for the verdict of a member that has turned deaf. A busy machine makes long pauses.
+  mutating func endPause(now: Instant) { pauseEnd = now }
+
   mutating func noteRead(_ version: FirewallVersion, began: Instant, now: Instant) {
     (read, currentAt, pauseEnd) = (version, now, began + (now - began) * Self.workShare)
   }

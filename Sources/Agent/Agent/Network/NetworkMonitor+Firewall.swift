@@ -37,7 +37,10 @@ extension NetworkMonitor {
       if exchange(&drops, with: told) != told { schedule.hurry(now: began) }
       // A change of the rules may be the reason why heartbeats have stopped or resumed.
       let isAlone: Bool = checks.withView { $1.isAlone($0.plan.cluster.node) }
-      if exchange(&wasAlone, with: isAlone) != isAlone { schedule.hurry(now: began) }
+      if exchange(&wasAlone, with: isAlone) != isAlone {
+        schedule.hurry(now: began)
+        if isAlone { schedule.endPause(now: began) }
+      }
       let isDue: Bool = schedule.isDue(version, now: began)
       let isOutdated: Bool = !isDue && schedule.isOutdated(now: began)
       if ownInterfaces.isDue(for: plan.cluster.vips, now: began) {
