@@ -166,7 +166,6 @@ def test_other_programs_filters_stay_and_a_gate_that_was_cleared_away_comes_back
     assert "u32" in host.run("tc", "filter", "show", "dev", "eth0", "ingress").stdout
 
 
-@pytest.mark.slow
 def test_without_the_power_the_reason_is_said_and_addresses_expire(stage):
     cluster = stage.cluster(start=False)
     for agent in cluster.agents:

@@ -71,7 +71,6 @@ def test_a_tcp_connection_is_forwarded_only_once(sites, nodes):
     assert "counter packets 0 " in lab.router.run("nft", "list chain inet lab pass").stdout
 
 
-@pytest.mark.slow
 def test_sites_with_different_names_for_one_pool_do_not_both_serve(sites):
     lab = sites(when_split="majority")
     lab.helsinki.changes = {"dns": {"names": {"www": None, "web": lab.settings["dns"]["names"]["www"]}}}

@@ -84,7 +84,6 @@ def test_the_routers_own_port_does_not_pass_for_a_forward_and_a_wrong_lookup_is_
     assert record(lab) == [lab.berlin.address]
 
 
-@pytest.mark.slow
 def test_a_home_site_with_the_wrong_key_leaves_the_records_to_a_healthy_vps(homes):
     lab = homes()
     home = lab.home

@@ -40,7 +40,6 @@ def state_of(place, other):
     return next((site["state"] for site in (place.agent.query("dns") or {}).get("sites", []) if site["name"] == other), None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("restarted, active", [("berlin", "helsinki"), ("helsinki", "berlin")])
 def test_a_restarted_site_does_not_name_itself_before_it_knows(sites, restarted, active):
     """Berlin has yet to find its application dead, and helsinki has yet to hear the better site."""

@@ -25,7 +25,6 @@ def partition(zone, *groups):
         zone.wait_for_core()
 
 
-@pytest.mark.slow
 def test_a_servers_orders_go_to_the_majority(zone):
     server, hasty, _ = zone.add(3)
     with partition(zone, ["n1"], ["n2", "n3"]):
@@ -64,7 +63,6 @@ def assert_stays(zone, server):
     assert [zone.rows(agent)[server.name]["heard"] for agent in zone.agents] == [False, True, True]
 
 
-@pytest.mark.slow
 def test_one_members_silence_does_not_give_a_servers_place_to_a_copy(zone):
     (original,), copy = zone.add(1), zone.server()
     way = ["blackhole", zone["n1"].host.address]
