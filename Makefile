@@ -24,7 +24,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas costs test test-all unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable release-check release clean test-upgrade prove judge run
+.PHONY: help dependencies build debug check areas costs test test-all unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-wide bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable release-check release clean test-upgrade prove judge run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -123,6 +123,10 @@ bench-tls: packages-for-benchmark build  ## CPU of https requests and handshakes
 bench-http2: packages-for-benchmark build  ## CPU per request over HTTP/2 against HAProxy and nginx, and an upload against HTTP/1.1: ARGS="--only upload"
 	@mkdir -p .build/results
 	@$(SCRIPT) integration/benchmarks/bench_http2.py --json .build/results/http2.json $(ARGS)
+
+bench-wide: packages-for-benchmark build  ## CPU of every feature against HAProxy and nginx, sorted by ratio; 7 minutes: ARGS="--only sni"
+	@mkdir -p .build/results
+	@$(SCRIPT) integration/benchmarks/bench_wide.py --json .build/results/wide.json $(ARGS)
 
 bench-compression: packages-for-benchmark build  ## CPU and size of compressed responses against nginx: ARGS="--rounds 5"
 	@$(SCRIPT) integration/benchmarks/bench_compression.py $(ARGS)

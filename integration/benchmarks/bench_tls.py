@@ -3,7 +3,7 @@
 
     bench_tls.py [--cases NAME …] [--systems NAME …] [--rounds 5] [--seconds 1.5] [--older DIR] [--nginx PATH] [--json FILE] [--list]
 
-The stage is that of bench_http.py: each proxy has one thread on core 0, and the client (tls_client.c) shares core 1 with the backends.
+The stage is that of bench_http.py: each proxy has one thread on core 0, and the client (load_client.c) shares core 1 with the backends.
 All speak TLS 1.3 with AES-128-GCM and X25519, show one certificate without intermediates, and reach the backends in plain HTTP.
 The floor (tls_shuttle.c) terminates TLS and passes bytes on without a look at them. Ratios are taken within a round.
 
@@ -61,7 +61,7 @@ pools:
 class Case:
     title: str
     unit: str
-    # The mode of tls_client.c.
+    # The mode of load_client.c.
     mode: str
     connections: int
     # The most that Afloat's figure may be, as a share of another system's.
@@ -94,7 +94,7 @@ class Stage(ProxyStage):
     def __init__(self, host: Host, older: str | None, nginx: str | None) -> None:
         super().__init__(host)
         self.older, self.nginx = older, nginx
-        self.client = self.compile("tls_client", "-lssl", "-lcrypto")
+        self.client = self.compile("load_client", "-lssl", "-lcrypto", "-lnghttp2")
         self.floor = self.compile("tls_shuttle", "-lssl", "-lcrypto")
         self.ports = itertools.count(10001)
         kinds = {case.key for case in CASES.values()}

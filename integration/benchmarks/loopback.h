@@ -29,14 +29,15 @@ static inline void watch(int poller, int descriptor) {
   require(descriptor < LARGEST_DESCRIPTOR && !epoll_ctl(poller, EPOLL_CTL_ADD, descriptor, &event), "epoll_ctl");
 }
 
-static inline int listen_on(int poller, const char *port) {
+static inline int listen_at(int poller, struct sockaddr_in own) {
   int yes = 1, listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-  struct sockaddr_in own = loopback(port);
   setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
   require(!bind(listener, (struct sockaddr *)&own, sizeof own) && !listen(listener, 4096), "listen");
   watch(poller, listener);
   return listener;
 }
+
+static inline int listen_on(int poller, const char *port) { return listen_at(poller, loopback(port)); }
 
 static inline int connect_to(int poller, const char *port) {
   struct sockaddr_in address = loopback(port);
