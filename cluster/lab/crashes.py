@@ -1,4 +1,7 @@
-"""Crashes of Afloat's programs. An agent restarts a crashed child at once, so a test might otherwise pass, or fail by a timeout."""
+"""Crashes of Afloat's programs. An agent restarts a crashed child at once, so a test might otherwise pass, or fail by a timeout.
+
+An illegal event in the balancer resets only one connection, and counts as a crash too.
+"""
 
 import os
 import re
@@ -17,6 +20,7 @@ SIGNALS = {signal.SIGILL, signal.SIGTRAP, signal.SIGABRT, signal.SIGBUS, signal.
 EVENT_LOGS = ("state/events.jsonl", "disk/changes/var/lib/afloat/events.jsonl")
 # The event log is the only record of how an agent's child ended. A power cut may tear a line, so it is not parsed as JSON.
 CHILD_SIGNAL = re.compile(r'"cause":"[^"]*\bsignal (\d+) .*"kind":"process_ended"')
+INTERNAL_ERROR = '"kind":"internal_error"'
 
 Process = subprocess.Popen[Any] | subprocess.CompletedProcess[Any]
 
@@ -31,7 +35,7 @@ def _of_processes(processes: Iterable[Process]) -> Iterator[str]:
 def _of_children(directory: Path) -> Iterator[str]:
     for log in (directory / name for name in EVENT_LOGS):
         for line in log.read_text(errors="replace").splitlines() if log.is_file() else []:
-            if (found := CHILD_SIGNAL.search(line)) and int(found[1]) in SIGNALS:
+            if INTERNAL_ERROR in line or ((found := CHILD_SIGNAL.search(line)) and int(found[1]) in SIGNALS):
                 yield line
 
 

@@ -335,6 +335,8 @@ package enum BalancerReport: Codable, Sendable {
   case quietened(token: UInt64)
   /// Questions wait for a new sign of life of another site.
   case proofWanted
+  /// A connection had an event that its phase does not allow, and is reset. Each worker limits the rate of these reports.
+  case illegalEvent(String)
   /// The answer to each `BalancerCommand.names`.
   case namesTaken
   /// No worker has a connection to a former writer.

@@ -203,6 +203,8 @@ package struct BalancerFigures: Codable, Equatable, Sendable {
   package var routes: [RouteFigures]
   package var pools: [PoolFigures]
   package var accessLog: AccessLogFigures
+  /// Events that the phase of their connection did not allow. Each is a bug, and has reset that connection.
+  package var illegalEvents: UInt64?
   /// Only with the section `haproxy`. The API does not pass it on.
   package var proxies: ProxyFigures?
 
@@ -221,6 +223,7 @@ package struct BalancerFigures: Codable, Equatable, Sendable {
     case listeners, routes, pools, proxies
     case taken = "taken_ns"
     case accessLog = "access_log"
+    case illegalEvents = "illegal_events"
   }
 }
 

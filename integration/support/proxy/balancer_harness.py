@@ -535,6 +535,7 @@ class Balancer:
         except subprocess.TimeoutExpired:
             self.process.kill()
             status = self.process.wait()
+        self.reader.join(5)
         self.control.close()
         for item in self.sockets:
             item.close()
@@ -544,6 +545,8 @@ class Balancer:
     def _assert_no_crash(self):
         if -(self.process.poll() or 0) in SIGNALS:
             raise Violation(f"afloat-balancer crashed by signal {-self.process.returncode}: {self.errors()}")
+        if illegal := [report["illegalEvent"]["_0"] for report in self.reports if "illegalEvent" in report]:
+            raise Violation(f"afloat-balancer had internal errors: {illegal}")
 
     def __enter__(self):
         return self

@@ -21,6 +21,9 @@ extension MetricsText {
     pools(figures)
     servers(figures, sources.view.balancer?.pools ?? [])
     accessLog(figures.accessLog)
+    one(
+      "illegal_events_total", .counter, "Connections that the balancer reset after an internal error.", [],
+      "\(figures.illegalEvents ?? 0)")
   }
 
   // MARK: Samples

@@ -111,6 +111,7 @@ extension SupervisorLoop {
       events.record(
         isEjected ? "outlier_ejected" : "outlier_returned", subject: subject, cause: cause,
         level: isEjected ? .warning : .info)
+    case .illegalEvent(let cause): events.record("internal_error", subject: "balancer", cause: cause, level: .error)
     case .namesTaken: supervisor.unconfirmedNames.withLock { $0 = nil }
     case .writersTaken(let serial): notify(.writersTaken(serial: serial))
     case .proofWanted: notify(.proofWanted)

@@ -105,7 +105,7 @@ extension Worker {
     }
     shared.listenerConnections[listener].wrappingAdd(1, ordering: .relaxed)
     let client: Client = clients[index]
-    client.pointee.isOpen = true
+    changePhase(of: client, by: .opened)
     client.pointee.visit = visit.purpose
     client.pointee.isSecure = visit.url.isSecure
     client.pointee.listener = Int32(listener)

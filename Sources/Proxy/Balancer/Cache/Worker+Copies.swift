@@ -9,13 +9,13 @@ internal import Primitives
 internal import Synchronization
 
 extension Worker {
-  /// The request has failed, and nothing of a final response has been sent. True: it gets a copy, and the receive area is overwritten.
+  /// The request has failed, and nothing of a final response has been sent. A copy overwrites the receive area.
   /// `isForwarded`: the last server has had the request, and may have responded with `status`.
   @inline(never)
-  mutating func servedCopy(_ index: ClientIndex, _ client: Client, isForwarded: Bool, status: Int? = nil) -> Bool {
+  mutating func serveCopy(_ index: ClientIndex, _ client: Client, isForwarded: Bool, status: Int? = nil) -> Handling {
     let isForwarded: Bool = isForwarded || !client.pointee.exchange.retries.mayReuse
     guard let layers = client.pointee.exchange.layers, let copy = findCopy(client, layers, isForwarded: isForwarded)
-    else { return false }
+    else { return .declined }
     leaveQueue(client)
     let server: UpstreamIndex = client.pointee.upstream
     if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
@@ -23,22 +23,22 @@ extension Worker {
     layers.pointee.cache.copy = .passRetained(copy)
     guard let count = writeHead(of: copy, client, layers, isForwarded: isForwarded, status: status) else {
       closeClient(index, client, abortively: true)
-      return true
+      return .taken
     }
     let length: Int64 = client.pointee.exchange.method.isHead ? 0 : Int64(copy.body.count)
     beginFile(index, client, SentFile(end: length, ending: .lastGoodCopy), headByteCount: count)
-    return true
+    return .taken
   }
 
-  /// As `servedCopy`, for a server's error response, which still counts against that server.
+  /// As `serveCopy`, for a server's error response, which still counts against that server.
   @inline(never)
-  mutating func replacedByCopy(_ index: ClientIndex, _ client: Client, _ upstream: Upstream, status: Int) -> Bool {
+  mutating func replaceByCopy(_ index: ClientIndex, _ client: Client, _ upstream: Upstream, status: Int) -> Handling {
     let server: ServerSlot = upstream.pointee.server
-    guard CacheRule.isFailure(status), servedCopy(index, client, isForwarded: true, status: status) else {
-      return false
+    guard CacheRule.isFailure(status), serveCopy(index, client, isForwarded: true, status: status) == .taken else {
+      return .declined
     }
     counters.serverTraffic[server.offset].add(1, TrafficLines.responses + status / 100 - 1)
-    return true
+    return .taken
   }
 
   /// The pool has no healthy server, or most of its clients meet errors.

@@ -4,31 +4,6 @@ internal import HTTP1
 internal import HTTP2
 internal import Primitives
 
-enum ClientPhase: UInt8 {
-  /// The header of the proxy before us is awaited: who the client is, is not known yet.
-  case proxyHeader
-  /// The ClientHello is incomplete.
-  case hello
-  /// The handshake runs, or waits for its turn while the stream has no session.
-  case handshake
-  /// Between requests, or a request's head is incomplete.
-  case head
-  /// A request's body is being read.
-  case body
-  /// The request has been read; its answer is not finished.
-  case waiting
-  /// Bytes are passed on both ways: TCP mode, or after a 101.
-  case tunnel
-  /// The connection speaks HTTP/2. Each of its streams has a place of its own.
-  case carrier
-  /// A file is being sent.
-  case file
-  /// The last answer is on its way out, then the connection is closed.
-  case closing
-  /// All has been sent and our direction ended; what the client still sends is read and dropped, for a while: Worker+Closing.swift.
-  case lingering
-}
-
 /// A file or a last good copy on its way to a client.
 struct SentFile {
   /// -1: none, or the copy of the exchange's layers.
@@ -55,8 +30,8 @@ struct ClientConnection: SlabItem {
   /// The first of the connections of HTTP/2 to servers that carry this client's requests now.
   var upstreamCarriers = UpstreamIndex.nobody
   var listener: Int32 = -1
-  var phase = ClientPhase.head
-  var isOpen = false
+  private(set) var phase: ClientPhase = .closed
+  var isOpen: Bool { phase != .closed }
   /// Another request may follow on this connection.
   var keepsAlive = true
   /// It asked for no end, and we make one: its next request may be on its way.
@@ -123,5 +98,13 @@ struct ClientConnection: SlabItem {
   var exchange: Exchange {
     unsafeAddress { UnsafePointer(current) }
     nonmutating unsafeMutableAddress { current }
+  }
+
+  /// Returns false for an illegal event, which leaves a free place blank. Call it through `Worker.changePhase`.
+  @inline(__always)
+  mutating func handle(_ event: ClientPhase.Event) -> Bool {
+    let (target, isLegal) = phase.transition(event)
+    if isLegal || isOpen { phase = target }
+    return isLegal
   }
 }

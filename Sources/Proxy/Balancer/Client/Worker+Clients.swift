@@ -64,7 +64,7 @@ extension Worker {
       counters.listenerTraffic[Int(listener)].raise(.highestConnections, to: UInt64(clamping: open))
     }
     let client = clients[index]
-    client.pointee.isOpen = true
+    changePhase(of: client, by: .opened)
     client.pointee.listener = listener
     client.pointee.address = address
     client.pointee.port = peer.port
@@ -81,7 +81,7 @@ extension Worker {
       awaitProxyHeader(index, client, from: Int(senders))
     } else {
       noteTrust(client)
-      if beginsWithRequest(index, client) { readClient(index, client) }
+      if beginWithoutRequest(index, client) == .declined { readClient(index, client) }
     }
     guard client.pointee.isOpen && client.pointee.stream.descriptor == raw else { return }
     if client.pointee.phase == .waiting && client.pointee.stream.output.isEmpty {
@@ -95,7 +95,7 @@ extension Worker {
   @inline(never)
   private mutating func awaitProxyHeader(_ index: ClientIndex, _ client: Client, from senders: Int) {
     let all = snapshot.listeners[Int(client.pointee.listener)].proxySenders
-    client.pointee.phase = .proxyHeader
+    changePhase(of: client, by: .proxyHeaderExpected)
     guard senders < all.count, all[senders].contains(where: { $0.contains(client.pointee.address) }) else {
       let count: Int = max(0, StreamSocket.receive(client.pointee.stream.descriptor, scratch, 6))
       shared.unlistedSenders.note(
@@ -109,23 +109,23 @@ extension Worker {
     clients.usedCount &- streamCount < connectionCapacity ? clients.take() : .nobody
   }
 
-  /// False: the connection begins with a ClientHello or as a tunnel, and that has been seen to.
-  private mutating func beginsWithRequest(_ index: ClientIndex, _ client: Client) -> Bool {
+  /// Takes a connection that begins with a ClientHello or as a tunnel.
+  private mutating func beginWithoutRequest(_ index: ClientIndex, _ client: Client) -> Handling {
     let listener = Int(client.pointee.listener)
     if !snapshot.listeners[listener].isHTTP && !client.pointee.endsTLS
       && snapshot.listeners[listener].tls?.pointee.requiresCertificates == true
     {
       dropRefused(index, client, .certificateMissing)
-      return false
+      return .taken
     }
     if client.pointee.endsTLS || snapshot.listeners[listener].routesByName {
-      client.pointee.phase = .hello
+      changePhase(of: client, by: .helloExpected)
       readHello(index, client)
-      return false
+      return .taken
     }
-    if snapshot.listeners[listener].isHTTP { return true }
+    if snapshot.listeners[listener].isHTTP { return .declined }
     openTunnel(index, client, name: "")
-    return false
+    return .taken
   }
 
   @inline(__always)  // once per connection
@@ -136,21 +136,21 @@ extension Worker {
     }
   }
 
-  /// Takes a PROXY header from the receive area, of which `count` bytes have arrived. False when reading cannot go on now.
+  /// Takes a PROXY header from the receive area, of which `count` bytes have arrived.
   @inline(never)
-  mutating func takeProxyHeader(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
+  mutating func takeProxyHeader(_ index: ClientIndex, _ client: Client, _ count: Int) -> Reading {
     switch ProxyHeader.parse(receiveStart, count: count) {
     case .incomplete:
       if client.pointee.stream.hasEnded {
         closeClient(index, client, abortively: false)
-        return false
+        return .closed
       }
       client.pointee.stream.hold(receiveStart, count, &buffers)
-      return client.pointee.stream.mayRead
+      return client.pointee.stream.mayRead ? .goesOn : .stops
     case .fault:
       // Whoever sent this is no proxy, or one gone wrong: an answer would not be understood.
       dropRefused(index, client, .malformed)
-      return false
+      return .closed
     case .complete(let header):
       if let source = header.source {
         client.pointee.address = source.address
@@ -159,13 +159,13 @@ extension Worker {
       if let destination = header.destination { proxiedTo[index] = destination }
       client.pointee.isSecure = header.isSecure
       client.pointee.stream.holdNext(receiveStart + header.byteCount, count - header.byteCount, &buffers)
-      client.pointee.phase = .head
+      changePhase(of: client, by: .proxyHeaderParsed)
       return welcome(index, client)
     }
   }
 
-  /// A client of a proxy is known: from here on it is one like others. False when reading cannot go on now.
-  private mutating func welcome(_ index: ClientIndex, _ client: Client) -> Bool {
+  /// A client of a proxy is known: from here on it is one like others.
+  private mutating func welcome(_ index: ClientIndex, _ client: Client) -> Reading {
     let listener = client.pointee.listener
     let record = snapshot.listeners.baseAddress! + Int(listener)
     noteTrust(client)
@@ -185,11 +185,12 @@ extension Worker {
         } else {
           dropRefused(index, client, .connectionLimit)
         }
-        return false
+        return client.pointee.reading(goesOn: false)
       }
       client.pointee.isCountedBySource = true
     }
-    return beginsWithRequest(index, client) && client.pointee.stream.hasMore
+    if beginWithoutRequest(index, client) == .taken { return client.pointee.reading(goesOn: false) }
+    return client.pointee.stream.hasMore ? .goesOn : .stops
   }
 
   /// Closes a connection on which nobody would understand an answer.
@@ -272,10 +273,9 @@ extension Worker {
     if readiness.hasPeerClosed { client.pointee.stream.peerClosed = true }
     if readiness.isReadable { client.pointee.stream.mayRead = true }
     if readiness.isUrgent { client.pointee.stream.hasUrgentData = true }
-    let generation = client.pointee.generation
     if readiness.isWritable && !client.pointee.stream.output.isEmpty {
       clientTakesMore(index, client)
-      if client.pointee.generation != generation { return }
+      if !client.pointee.isOpen { return }
     } else if client.pointee.phase == .file {
       // What the client sends meanwhile must not hurry the disk.
       if !client.pointee.file.waitsForDisk { sendFile(index, client) }
@@ -303,7 +303,7 @@ extension Worker {
       } else {
         relay(index, client)
       }
-    case .file: break
+    case .closed, .file: break
     // It may write all that it has before it reads.
     case .closing, .lingering: if !client.pointee.carrier.exists { linger(index, client) }
     }
@@ -338,7 +338,7 @@ extension Worker {
     case .file: sendFile(index, client)
     // The streams refill first. Frames made now would pass over an urgent stream whose queue has just run empty.
     case .carrier: client.pointee.session?.becomeDue()
-    case .lingering, .proxyHeader, .hello, .handshake: break
+    case .closed, .lingering, .proxyHeader, .hello, .handshake: break
     case .head:
       client.pointee.idleSince = tick
       readClient(index, client)

@@ -64,7 +64,7 @@ extension Worker {
     if client.pointee.carrier.exists { return finishStream(index, client) }
     client.pointee.stream.announceEnd(&buffers)
     if !client.pointee.stream.output.isEmpty {
-      client.pointee.phase = .closing
+      changePhase(of: client, by: .closingBegan)
       timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
       watch(index, client)
       // It may not read before it has written all of its request.
@@ -89,13 +89,13 @@ extension Worker {
     if client.pointee.pinned.exists { dropPinned(client) }
     client.pointee.isHurried = stopDeadline != nil || client.pointee.isLeaving
     if client.pointee.isLeaving { stopWaitingForLeaving(client) }
-    client.pointee.phase = .lingering
+    changePhase(of: client, by: .lingeringBegan)
     client.pointee.idleSince = tick
     client.pointee.progress = 0
     client.pointee.stream.shutDown(&buffers)
     timers.set(index, tick &+ lingeringSpan(client))
     watch(index, client)
-    if client.pointee.isOpen && client.pointee.phase == .lingering { linger(index, client) }
+    if client.pointee.phase == .lingering { linger(index, client) }
   }
 
   private func lingeringSpan(_ client: Client) -> Tick {
@@ -180,7 +180,7 @@ extension Worker {
     if !index.exists { return false }
     refusedCount += 1
     let client = clients[index]
-    client.pointee.isOpen = true
+    changePhase(of: client, by: .opened)
     client.pointee.isRefused = true
     client.pointee.listener = listener
     client.pointee.stream.descriptor = raw

@@ -28,7 +28,7 @@ extension Worker {
   private mutating func take(_ hello: ClientHello, _ index: ClientIndex, _ client: Client) {
     switch hello {
     case .complete(let name) where client.pointee.endsTLS:
-      client.pointee.phase = .handshake
+      changePhase(of: client, by: .helloParsed)
       waitingHellos.append((EventToken(index, client), name))
     case .complete(let name): openTunnel(index, client, name: name)
     case .notTLS where !client.pointee.endsTLS: openTunnel(index, client, name: "")
@@ -108,7 +108,7 @@ extension Worker {
       client.pointee.isSecure = true
       guard snapshot.listeners[listener].isHTTP else { return openTunnel(index, client, name: session.name) }
       if session.speaksHTTP2 { return becomeCarrier(index, client) }
-      client.pointee.phase = .head
+      changePhase(of: client, by: .handshakeCompleted)
       client.pointee.idleSince = tick
       timers.set(index, tick &+ snapshot.listeners[listener].requestHead)
       readClient(index, client)
@@ -166,7 +166,7 @@ extension Worker {
         else { break }
         client.pointee.exchange.notes.ending = .termsChanged
         closeClient(index, client, abortively: true)
-      case .proxyHeader, .hello, .file, .closing, .lingering: break
+      case .closed, .proxyHeader, .hello, .file, .closing, .lingering: break
       }
     }
   }

@@ -30,7 +30,7 @@ extension Worker {
     beginExchange(client)
     let listener = Int(client.pointee.listener)
     counters.listeners[listener].requests.increase()
-    client.pointee.phase = .tunnel
+    changePhase(of: client, by: .tunnelBegan)
     noteTunnel(client)
     watch(index, client)
     if !client.pointee.isOpen { return }
@@ -107,7 +107,7 @@ extension Worker {
     {
       if !action.mayPause { client.pointee.exchange.notes.ending = .none }
       connectTunnel(index, client, failed: pool, isFree: isFree, again: action.mayPause ? server : .nobody)
-    } else if !action.mayPause || !pause(index, client, before: server) {
+    } else if !action.mayPause || pause(index, client, before: server) == .declined {
       if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .connectFailed }
       closeClient(index, client, abortively: true)
     }
@@ -150,7 +150,7 @@ extension Worker {
       let isFenced: Bool = server.pointee.place >= 0 && tables[server.pointee.pool].isFenced(Int(server.pointee.place))
       guard isLeftBehind || isFenced else { continue }
       switch upstream.pointee.phase {
-      case .idle, .carrier: break
+      case .closed, .idle, .carrier: break
       case .pinned: pinnedIsOver(upstream)
       case .connecting, .head, .body, .answered, .tunnel:
         client.pointee.exchange.notes.ending = isFenced ? .failback : .tunnelServerDown

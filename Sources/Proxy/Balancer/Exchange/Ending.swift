@@ -63,6 +63,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case bodyShed
   case failback
   case writerChanged
+  case internalError
 
   /// The last server has not taken the connection.
   var isOfConnecting: Bool {
@@ -129,6 +130,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .lastGoodCopy: "request failed, answered by the last good copy"
     case .bodyShed: "slow request body was reset because connections ran short"
     case .writerChanged: "connection was reset because its server is no longer the confirmed writer"
+    case .internalError: "connection was reset after an internal error of the balancer"
     case .failback: "connection to backup was reset because a regular server is up"
     }
   }
@@ -164,6 +166,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .fileCutOff: "LD"
     case .tunnelServerDown: "DD"
     case .bodyShed: "KH"
+    case .internalError: "ID"
     case .failback, .writerChanged: "UD"
     case .stopped, .termsChanged: "KD"
     }

@@ -72,15 +72,15 @@ extension Worker {
     finishExchange(index, upstream, place, clients[place], isClean: false, ending)
   }
 
-  /// The body cannot go on, by the client's doing. False if the answer is not whole either: then only a reset tells.
+  /// The body cannot go on, by the client's doing. Declines if the answer is not whole either: then only a reset tells.
   @inline(never)
-  mutating func endedAnswered(_ client: Client, _ ending: Ending) -> Bool {
+  mutating func endIfAnswered(_ client: Client, _ ending: Ending) -> Handling {
     let server = client.pointee.upstream
     guard client.pointee.phase == .body, server.exists, upstreams[server].pointee.phase == .answered else {
-      return false
+      return .declined
     }
     endAnswered(server, upstreams[server], ending)
-    return true
+    return .taken
   }
 
   /// The rest of a request whose answer is whole does not get on.
@@ -99,12 +99,11 @@ extension Worker {
 
   /// The server does not take the body: it may have answered already, so its answer is read before anything is decided.
   @inline(never)
-  mutating func serverRefusesBody(_ index: ClientIndex, _ client: Client, _ server: UpstreamIndex) -> Bool {
-    let generation = client.pointee.generation
+  mutating func serverRefusesBody(_ index: ClientIndex, _ client: Client, _ server: UpstreamIndex) -> Reading {
     client.pointee.exchange.bodyIsDropped = true
     upstreams[server].pointee.stream.mayRead = true
     upstreams[server].pointee.stream.peerClosed = true
     readServer(server, upstreams[server])
-    return client.pointee.generation == generation && client.pointee.phase == .body
+    return client.pointee.reading(goesOn: client.pointee.phase == .body)
   }
 }

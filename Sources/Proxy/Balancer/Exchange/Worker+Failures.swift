@@ -70,7 +70,9 @@ extension Worker {
   mutating func serverFailed(_ index: UpstreamIndex, _ upstream: Upstream, _ failure: ServerFailure) {
     if upstream.pointee.session != nil { return carrierFailed(index, upstream, failure) }
     let refused = excuseLateAlert(upstream)
-    if let stream = upstream.pointee.stream.http2, tookStreamFailure(index, upstream, stream, failure) { return }
+    if let stream = upstream.pointee.stream.http2, takeStreamFailure(index, upstream, stream, failure) == .taken {
+      return
+    }
     let place = upstream.pointee.client
     let client = clients[place]
     let server = upstream.pointee.server
@@ -133,7 +135,7 @@ extension Worker {
   ) {
     // No check finds a server that lacks one host's certificate, so the budget must not end these retries.
     let isRefused = failure == .refused || failure == .handshake && followsHost(server)
-    if retried(place, client, server, after: .connectFailed(isRefused: isRefused)) { return }
+    if retry(place, client, server, after: .connectFailed(isRefused: isRefused)) == .taken { return }
     if isOurFault {
       client.pointee.exchange.notes.ending = .exhausted
       answer(
@@ -156,14 +158,16 @@ extension Worker {
     guard snapshot.pools[client.pointee.exchange.pool].terms.isDownWhenUnreachable else {
       return answer(place, client, status: 502, reason)
     }
-    if !sorryForHeld(place, client) { answer(place, client, status: 503, reason, retryAfterSeconds: 1) }
+    if sorryForHeld(place, client) == .declined { answer(place, client, status: 503, reason, retryAfterSeconds: 1) }
   }
 
   private mutating func lostConnection(
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, wasReused: Bool, refused: NameFailures.Key?
   ) {
     let isOwn = belongs(client, to: server, snapshot.servers[server].pool)
-    if retried(place, client, server, after: .connectionLost(wasReused: wasReused, isOwnServer: isOwn)) { return }
+    if retry(place, client, server, after: .connectionLost(wasReused: wasReused, isOwnServer: isOwn)) == .taken {
+      return
+    }
     if let refused { shared.nameFailures.noteLostRequest(refused) }
     client.pointee.exchange.notes.ending = .serverClosed
     answer(place, client, status: 502, "the server closed its connection before it responded")
@@ -184,33 +188,36 @@ extension Worker {
     return client.pointee.exchange.retries.handle(event, facts)
   }
 
-  /// False, with nothing sent, if the request gets no other try.
-  mutating func retried(
+  /// Declines if the request gets no other try.
+  mutating func retry(
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, after event: RetryState.Event
-  ) -> Bool {
+  ) -> Handling {
     let pool = snapshot.servers[server].pool
-    if snapshot.pools[pool].terms.isLeased, hasLostLease(pool) { return false }
+    if snapshot.pools[pool].terms.isLeased, hasLostLease(pool) { return .declined }
     switch decideRetry(event, client, pool) {
-    case .giveUp, .move: return false
+    case .giveUp, .move: return .declined
     case .otherServer(let isFree): return tryElsewhere(place, client, server, pool, isFree: isFree)
     case .pause: return pause(place, client, before: server)
     case .otherServerOrPause(let isFree):
-      return tryElsewhere(place, client, server, pool, isFree: isFree) || pause(place, client, before: server)
-    case .otherServerOrSame: if tryElsewhere(place, client, server, pool, staysOnSide: true) { return true }
+      if tryElsewhere(place, client, server, pool, isFree: isFree) == .taken { return .taken }
+      return pause(place, client, before: server)
+    case .otherServerOrSame: if tryElsewhere(place, client, server, pool, staysOnSide: true) == .taken { return .taken }
     case .sameServer: break
     case .otherConnection(let triesOthers):
-      if triesOthers && tryElsewhere(place, client, server, pool, isFree: true, staysOnSide: true) { return true }
+      if triesOthers && tryElsewhere(place, client, server, pool, isFree: true, staysOnSide: true) == .taken {
+        return .taken
+      }
       noteRetry(client, pool: pool)
       client.pointee.exchange.bodyIsDropped = false
       sendAndReadOn(place, client, to: server)
-      return true
+      return .taken
     }
-    guard affordsRetry(client, pool) else { return false }
+    guard affordsRetry(client, pool) else { return .declined }
     payForRetry(client, pool)
     noteRetry(client, pool: pool)
     client.pointee.exchange.bodyIsDropped = false
     _ = sendExchange(place, client, to: server, mayReuse: false)
-    return true
+    return .taken
   }
 
   /// Whether another connection may have the request should a kept one turn out to be closed: all of it is held by now, and the
@@ -223,43 +230,41 @@ extension Worker {
   }
 
   private mutating func timedOut(_ place: ClientIndex, _ client: Client, _ server: ServerSlot) {
-    if retried(place, client, server, after: .timedOut) { return }
+    if retry(place, client, server, after: .timedOut) == .taken { return }
     answer(place, client, status: 504, "the server did not respond in time")
   }
 
-  /// The server has answered with a status that another server may be asked after. True: another has been asked, and the
-  /// answer is forgotten.
+  /// The server has answered with a status that another server may be asked after. If one is asked, the answer is forgotten.
   @inline(never)
-  mutating func repeatedAfterStatus(
+  mutating func repeatAfterStatus(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
-  ) -> Bool {
+  ) -> Handling {
     let server = upstream.pointee.server
     let pool = snapshot.servers[server].pool
     guard decideRetry(.badStatus, client, pool) == .move,
       Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count
-    else { return false }
+    else { return .declined }
     // Only for another server that is well: without one, this answer is the answer.
-    guard moved(index, upstream, place, client, pool) else { return false }
+    guard moveRequest(index, upstream, place, client, pool) == .taken else { return .declined }
     // The response is in no statistics, and a failing canary must not look clean.
     counters.servers[server].failures.increase()
-    return true
+    return .taken
   }
 
-  /// Gives up the exchange on `upstream` for one with another server of the pool that is well. False, with nothing changed,
-  /// if there is none.
-  private mutating func moved(
+  /// Gives up the exchange on `upstream` for one with another server of the pool that is well. Declines if there is none.
+  private mutating func moveRequest(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ pool: PoolSlot
-  ) -> Bool {
+  ) -> Handling {
     let own = client.pointee.exchange
     if !affordsRetry(client, pool) || !client.pointee.exchange.tried.insert(upstream.pointee.server.offset) {
-      return false
+      return .declined
     }
     var (next, cause) = chooseServer(client)
     if isExhausted(next, cause), let other = chooseOtherSide(client) { (next, cause) = other }
     if !next.exists || availability(next).isLastResort {
       leaveStandIn(client, for: own)
       client.pointee.exchange.tried = own.tried
-      return false
+      return .declined
     }
     payForRetry(client, pool)
     client.pointee.exchange.retries.noteMove()
@@ -267,7 +272,7 @@ extension Worker {
     // Nothing more is read from its connection, so that carries nothing more.
     releaseServer(index, upstream, reuse: false, abortively: true)
     sendAgain(place, client, to: next, cause, client.pointee.exchange.pool)
-    return true
+    return .taken
   }
 
   func availability(_ server: ServerSlot) -> ServerAvailability {
@@ -288,7 +293,8 @@ extension Worker {
       }
       let place = upstream.pointee.client
       let client = clients[place]
-      guard decideRetry(.hostGone, client, pool) == .move, moved(index, upstream, place, client, pool) else {
+      guard decideRetry(.hostGone, client, pool) == .move, moveRequest(index, upstream, place, client, pool) == .taken
+      else {
         continue
       }
       // The checks have judged the server already, and the request may have ended by now.
@@ -304,36 +310,36 @@ extension Worker {
     snapshot.pools[pool].hashesSource || client.pointee.exchange.cookieServer == server
   }
 
-  /// Another server, without those that failed this request; the sorry site if none is up any more. False, with nothing
-  /// sent, if there is none. What is sent for the second time goes over a new connection, because there is no third.
+  /// Another server, without those that failed this request; the sorry site if none is up any more. Declines if there is
+  /// none. What is sent for the second time goes over a new connection, because there is no third.
   private mutating func tryElsewhere(
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ pool: PoolSlot, isFree: Bool = false,
     staysOnSide: Bool = false
-  ) -> Bool {
+  ) -> Handling {
     let isNoted = client.pointee.exchange.tried.insert(server.offset)
-    if !isNoted || client.pointee.exchange.request.isEmpty { return false }
+    if !isNoted || client.pointee.exchange.request.isEmpty { return .declined }
     let own = client.pointee.exchange
     let (next, cause) = chooseWithStandIns(client, staysOnSide: staysOnSide)
-    if cause.isNoneUp && sorryForHeld(place, client) { return true }
+    if cause.isNoneUp && sorryForHeld(place, client) == .taken { return .taken }
     let isPaid = isFree || affordsRetry(client, pool)
     if !next.exists {
       // They have no room: it waits for one of them.
       guard cause.isFull, isPaid, enqueue(place, client, forCookieServer: cause == .cookieFull) else {
         leaveStandIn(client, for: own)
-        return false
+        return .declined
       }
       if !isFree { payForRetry(client, pool) }
       noteRetry(client, pool: pool)
       client.pointee.exchange.bodyIsDropped = false
-      return true
+      return .taken
     }
     if !isPaid {
       leaveStandIn(client, for: own)
-      return false
+      return .declined
     }
     if !isFree { payForRetry(client, pool) }
     sendAgain(place, client, to: next, cause, client.pointee.exchange.pool)
-    return true
+    return .taken
   }
 
   /// The client goes to no pool that stands in after all: it is its own pool's again, as in `own`.
@@ -354,8 +360,7 @@ extension Worker {
 
   /// Sends a request that could not go on before. What has come of its body meanwhile is read on: no event will tell.
   mutating func sendAndReadOn(_ place: ClientIndex, _ client: Client, to server: ServerSlot) {
-    let generation = client.pointee.generation
-    _ = sendExchange(place, client, to: server, mayReuse: client.pointee.exchange.retries.mayReuse)
-    if client.pointee.generation == generation && client.pointee.phase == .body { goOnLater(place, client) }
+    let reading: Reading = sendExchange(place, client, to: server, mayReuse: client.pointee.exchange.retries.mayReuse)
+    if reading != .closed && client.pointee.phase == .body { goOnLater(place, client) }
   }
 }

@@ -184,7 +184,7 @@ extension Worker {
   mutating func beginFile(_ index: ClientIndex, _ client: Client, _ file: SentFile, headByteCount written: Int) {
     dropRequest(client)
     client.pointee.file = file
-    client.pointee.phase = .file
+    changePhase(of: client, by: .fileBegan)
     client.pointee.exchange.headIsSent = true
     _ = noteOwnAnswer(client, written)
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)

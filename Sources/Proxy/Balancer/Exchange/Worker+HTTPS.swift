@@ -7,55 +7,55 @@ internal import TLS
 extension Worker {
   private static let longestToken = 256
 
-  /// Runs before routes and their limits. True: the request has been answered, and reading may go on.
+  /// Runs before routes and their limits. It takes a request by responding to it.
   @inline(never)
-  mutating func answeredForTLS(
+  mutating func applyTLSRules(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ tls: UnsafePointer<TLSRecord>
-  ) -> Bool {
+  ) -> Handling {
     if tls.pointee.answersChallenges, let proof = proof(for: head, tls) {
       let start = Array("HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: \(proof.count)\r\n".utf8)
       start.withUnsafeBufferPointer { start in
         proof.withUnsafeBufferPointer { respond(index, client, head, count, start, fields: .empty, body: $0) }
       }
-      return true
+      return .taken
     }
     if let session = secureSession(of: client) {
       if tls.pointee.hasClientNames {
-        guard crossesClientNames(head, session, tls) else { return false }
+        guard crossesClientNames(head, session, tls) else { return .declined }
         refuseMisdirected(index, client, head, count)
-        return true
+        return .taken
       }
       let isStrict = tls.pointee.requiresCertificates
       guard isStrict || tls.pointee.asksForCertificates && client.pointee.carrier.exists,
         namesAnotherHost(head, than: session),
         isStrict || !session.covers(hostName(head))
-      else { return false }
+      else { return .declined }
       refuseMisdirected(index, client, head, count)
-      return true
+      return .taken
     }
     let isGuarded = tls.pointee.requiresCertificates || tls.pointee.hasClientNames && mayBeClientName(head, tls)
     guard let target = tls.pointee.redirect else {
       if isGuarded {
         refuse(index, client, head, count, status: 403, "this listener requires a client certificate: use https://")
       }
-      return isGuarded
+      return isGuarded ? .taken : .declined
     }
     // A listener that requires certificates serves nothing in plain text, not even before its own first one.
     if !isGuarded {
-      if cameByHTTPS(client, head) { return false }
+      if cameByHTTPS(client, head) { return .declined }
       guard shared.vault.isReady(tls.pointee.listener, for: hostName(head)) else {
         layers(of: client).pointee.awaitsCertificate = true
-        return false
+        return .declined
       }
     }
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea), !head.flags.contains(.asteriskForm) else {
       refuse(index, client, head, count, status: 400, "the path is ambiguous")
-      return true
+      return .taken
     }
     // Health checks of DNS hosts take a redirect for a success.
     let health = tls.pointee.healthPath
     if !health.isEmpty, path.text.starts(with: health), path.text.dropFirst(health.count).first ?? 47 == 47 {
-      return false
+      return .declined
     }
     // A stored redirect would lead to a closed port after a rollback. `hsts` is the way to make clients remember.
     let start: StaticString =
@@ -63,7 +63,7 @@ extension Worker {
       ? "HTTP/1.1 301 Moved Permanently\r\nCache-Control: max-age=0\r\nContent-Length: 0\r\nLocation: "
       : "HTTP/1.1 308 Permanent Redirect\r\nCache-Control: max-age=0\r\nContent-Length: 0\r\nLocation: "
     redirect(index, client, head, count, Text(start), target, path)
-    return true
+    return .taken
   }
 
   private func mayBeClientName(_ head: RequestHead, _ tls: UnsafePointer<TLSRecord>) -> Bool {

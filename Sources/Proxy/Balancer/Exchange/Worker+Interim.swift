@@ -58,8 +58,8 @@ extension Worker {
       client.pointee.exchange.notes.firstByteAt = now.nanoseconds
       dropRequest(client)
       stopWaitingForLeaving(client)
-      client.pointee.phase = .tunnel
-      upstream.pointee.phase = .tunnel
+      changePhase(of: client, by: .upgraded)
+      changePhase(of: upstream, by: .upgraded)
       StreamSocket.keepUrgentData(upstream.pointee.stream.descriptor)
       client.pointee.stream.mayRead = true
       watch(place, client)

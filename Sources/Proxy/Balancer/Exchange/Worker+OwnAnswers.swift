@@ -36,7 +36,9 @@ extension Worker {
     let ending = client.pointee.exchange.notes.ending
     // Our own 503 means that no server had room, unless it replaces a server's error.
     let isForwarded = !ending.isOfConnecting && (status != 503 || ending == .answeredHere)
-    if (502...504).contains(status) && ending != .leftQueue && servedCopy(place, client, isForwarded: isForwarded) {
+    if (502...504).contains(status) && ending != .leftQueue
+      && serveCopy(place, client, isForwarded: isForwarded) == .taken
+    {
       return
     }
     leaveQueue(client)
@@ -57,21 +59,22 @@ extension Worker {
     return own ?? snapshot.listeners[Int(client.pointee.listener)].errorPages.first { $0.statuses.contains(status) }
   }
 
-  /// True: an error page has replaced the server's response. A 401 always passes, since its headers say how to sign in.
+  /// Replaces the server's response by an error page. A 401 always passes, since its headers say how to sign in.
   @inline(never)
-  mutating func intercepted(_ place: ClientIndex, _ client: Client, _ upstream: Upstream, _ head: ResponseHead) -> Bool
+  mutating func intercept(_ place: ClientIndex, _ client: Client, _ upstream: Upstream, _ head: ResponseHead)
+    -> Handling
   {
     let status = Int(head.status)
     guard snapshot.pools[client.pointee.exchange.pool].terms.intercepted.contains(where: { $0.contains(status) }),
       status != 401,
       !client.pointee.exchange.isCall
-    else { return false }
+    else { return .declined }
     counters.serverTraffic[upstream.pointee.server.offset].add(1, TrafficLines.responses + status / 100 - 1)
     if status < 500 { sample(client, of: upstream.pointee.server, isError: false) }
     client.pointee.exchange.notes.ending = .answeredHere
     keepForErrorPage(of: head, client)
     answer(place, client, status: status, "the server could not fulfil this request")
-    return true
+    return .taken
   }
 
   private mutating func keepForErrorPage(of head: ResponseHead, _ client: Client) {

@@ -1,4 +1,17 @@
-// Requests on their way from a client to a server.
+// Requests on their way from a client to a server. A request passes these stages in order, and each may end it early.
+//
+//  1. `takeHead` parses the head and refuses a malformed one.
+//  2. `beginLayers` removes reserved headers, and `dispatchRequest` checks the body's declared length.
+//  3. `applyTLSRules` serves ACME challenges, compares Host with SNI, and redirects to https. `answerHere` ends Max-Forwards: 0.
+//  4. `applyRoutes` finds the route, and `limitRate` applies its rate limit.
+//  5. `authorize` checks passwords or asks the authentication server. A request that had to wait starts again at the length check.
+//  6. `runLayers` chooses the side of a split, renders templates, and notes the cache key.
+//  7. A route that redirects, responds or serves files ends the request here.
+//  8. `choosePoolAndServer` picks a server. Without one, the request is queued, or gets a copy, the sorry site or 503.
+//  9. `dispatchRequest` writes the head for the server, `sendExchange` connects and sends it, and `takeBody` passes the body on.
+// 10. `takeAnswerHead` may retry, or replace an error by a copy or an error page. Otherwise it edits the response's head.
+// 11. `passAnswerBody` stores, compresses and sends the body.
+// 12. `finishExchange` logs the request, and keeps or closes both connections.
 
 internal import Balancing
 internal import HTTP1
@@ -27,9 +40,8 @@ extension Worker {
 
   /// Reads and takes as far as it goes: heads between requests, bodies while a server takes them.
   mutating func readClient(_ index: ClientIndex, _ client: Client) {
-    let generation = client.pointee.generation
     var turn = 0
-    while client.pointee.generation == generation {
+    while true {
       switch client.pointee.phase {
       case .head:
         // Answers of ours that are not taken must not pile up.
@@ -76,13 +88,13 @@ extension Worker {
         return
       }
       if client.pointee.phase == .head {
-        if !takeHead(index, client, count) { return }
+        if takeHead(index, client, count) != .goesOn { return }
       } else if client.pointee.phase == .proxyHeader {
-        if !takeProxyHeader(index, client, count) { return }
+        if takeProxyHeader(index, client, count) != .goesOn { return }
       } else {
-        let goesOn = takeBody(index, client, receiveStart, count)
-        if client.pointee.generation == generation { finishIfAnswered(client) }
-        if !goesOn { return }
+        let reading: Reading = takeBody(index, client, receiveStart, count)
+        if reading != .closed { finishIfAnswered(client) }
+        if reading != .goesOn { return }
       }
     }
   }
@@ -90,15 +102,15 @@ extension Worker {
   /// The client's end came where a head or a body was due.
   @inline(never)
   mutating func clientEndedWhileReading(_ index: ClientIndex, _ client: Client) {
-    if endedAnswered(client, .bodyCutOff) { return }
+    if endIfAnswered(client, .bodyCutOff) == .taken { return }
     // In the middle of a body the server must not take it for whole: its connection is reset.
     if client.pointee.phase == .body { cutOff(index, client) } else { closeClient(index, client, abortively: false) }
   }
 
   // MARK: Heads
 
-  /// Takes a head from the receive area, of which `count` bytes have arrived. False when reading cannot go on now.
-  private mutating func takeHead(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
+  /// Takes a head from the receive area, of which `count` bytes have arrived.
+  private mutating func takeHead(_ index: ClientIndex, _ client: Client, _ count: Int) -> Reading {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     var options = listener.pointee.requestOptions
     if client.pointee.isTrusted { options.insert(.trustedSource) }
@@ -111,7 +123,7 @@ extension Worker {
       client.pointee.headHasBegun = true
       client.pointee.stream.hold(receiveStart, count, &buffers)
       clientEndedWhileReading(index, client)
-      return false
+      return client.pointee.reading(goesOn: false)
     case .incomplete:
       // The deadline of a head starts with its first byte (of the first head: with the connection), and is not put off by
       // the next ones.
@@ -121,9 +133,11 @@ extension Worker {
         if client.pointee.hasServed { timers.set(index, tick &+ listener.pointee.requestHead) }
       }
       client.pointee.stream.hold(receiveStart, count, &buffers)
-      return client.pointee.stream.mayRead
+      return client.pointee.stream.mayRead ? .goesOn : .stops
     case .fault(let fault):
-      if listener.pointee.takesPlainHTTP2 && beganHTTP2(index, client, count) { return false }
+      if listener.pointee.takesPlainHTTP2 && beginHTTP2(index, client, count) == .taken {
+        return client.pointee.reading(goesOn: false)
+      }
       client.pointee.keepsAlive = false
       client.pointee.headHasBegun = false
       beginExchange(client)
@@ -131,7 +145,7 @@ extension Worker {
       client.pointee.exchange.notes.ending = .malformed
       counters.listeners[Int(client.pointee.listener)].refused.increase()
       answer(index, client, status: fault.status, fault.words)
-      return false
+      return client.pointee.reading(goesOn: false)
     }
     client.pointee.headHasBegun = false
     client.pointee.hasServed = true
@@ -141,7 +155,7 @@ extension Worker {
   @inline(__always)  // once per request; apart from takeHead for its length
   private mutating func startExchange(
     _ index: ClientIndex, _ client: Client, _ head: inout RequestHead, _ options: RequestOptions, _ count: Int
-  ) -> Bool {
+  ) -> Reading {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     counters.listeners[Int(client.pointee.listener)].requests.increase()
     beginExchange(client)
@@ -152,7 +166,7 @@ extension Worker {
   }
 
   /// As `takeHead`, for a request that has waited for its admission. It keeps its exchange.
-  mutating func restartExchange(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
+  mutating func restartExchange(_ index: ClientIndex, _ client: Client, _ count: Int) -> Reading {
     var options = snapshot.listeners[Int(client.pointee.listener)].requestOptions
     if client.pointee.isTrusted { options.insert(.trustedSource) }
     var head = RequestHead()
@@ -161,15 +175,16 @@ extension Worker {
         receiveStart, count: count, limits: widestLimits, options: options, scratch: headScratch)
     else {
       closeClient(index, client, abortively: true)
-      return false
+      return .closed
     }
+    changePhase(of: client, by: .authEnded)
     describeRequest(client, head)
     cutReservedHeaders(client, &head)
     return dispatchRequest(index, client, &head, options, count)
   }
 
   @inline(__always)  // once per request
-  private func describeRequest(_ client: Client, _ head: RequestHead) {
+  private mutating func describeRequest(_ client: Client, _ head: RequestHead) {
     client.pointee.exchange.method = head.method
     client.pointee.exchange.isOldVersion = head.isOldVersion
     client.pointee.exchange.wantsUpgrade = head.flags.contains(.upgrade)
@@ -178,24 +193,32 @@ extension Worker {
     client.pointee.exchange.bodyByteCount = head.framing.isCounted ? head.contentLength : 0
     client.pointee.exchange.awaitsContinue = head.flags.contains(.expectsContinue)
     client.pointee.keepsAlive = head.keepsAlive && !client.pointee.carrier.exists
-    client.pointee.phase = head.framing.isNone ? .waiting : .body
+    if head.framing.isNone {
+      changePhase(of: client, by: .headParsed)
+    } else {
+      changePhase(of: client, by: .headWithBodyParsed)
+    }
   }
 
   @inline(__always)  // once per request
   private mutating func dispatchRequest(
     _ index: ClientIndex, _ client: Client, _ head: inout RequestHead, _ options: RequestOptions, _ count: Int
-  ) -> Bool {
+  ) -> Reading {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     if head.framing.isCounted && head.contentLength > listener.pointee.maximumBodyByteCount {
       counters.listeners[Int(client.pointee.listener)].refused.increase()
       answer(index, client, status: 413, "the body is larger than this listener allows")
-      return false
+      return client.pointee.reading(goesOn: false)
     }
-    if let tls = listener.pointee.tls, answeredForTLS(index, client, head, count, tls) { return true }
+    if let tls = listener.pointee.tls, applyTLSRules(index, client, head, count, tls) == .taken {
+      return client.pointee.reading(goesOn: true)
+    }
     if head.maxForwards == 0 { return answerHere(index, client, head, count) }
 
     client.pointee.exchange.pool = listener.pointee.pool
-    if listener.pointee.routes.count > 0 && answeredByRoute(index, client, head, count) { return true }
+    if listener.pointee.routes.count > 0 && applyRoutes(index, client, head, count) == .taken {
+      return client.pointee.reading(goesOn: true)
+    }
     var (server, cause) = choosePoolAndServer(client, head)
     while !server.exists, cause.isNoneUp, standIn(client) { (server, cause) = choosePoolAndServer(client, head) }
     let pool = snapshot.pools.at(client.pointee.exchange.pool)
@@ -203,10 +226,12 @@ extension Worker {
     if !server.exists && !waits {
       // The rest of what came belongs to this request or to the next one.
       holdRest(client, head, count)
-      if !cause.isNoneUp || !sorry(index, client, head, of: receiveStart, route(of: client)?.pointee.rewrite) {
+      if !cause.isNoneUp
+        || sorry(index, client, head, of: receiveStart, route(of: client)?.pointee.rewrite) == .declined
+      {
         noServer(index, client, cause)
       }
-      return true
+      return client.pointee.reading(goesOn: true)
     }
     client.pointee.exchange.setsCookie = pool.pointee.cookieName != nil && !cause.isCookie
 
@@ -239,18 +264,19 @@ extension Worker {
     if snapshot.hasOwnHosts { client.pointee.exchange.host = HostField.range(in: request.bytes, count: request.count) }
 
     let body = receiveStart + Int(head.byteCount)
-    var goesOn = true
+    var reading: Reading = .goesOn
     if head.framing.isNone {
       client.pointee.stream.holdNext(body, arrived, &buffers)
     } else if arrived > 0 {
-      goesOn = takeBody(index, client, body, arrived)
-      if !goesOn && client.pointee.phase != .body && client.pointee.phase != .waiting { return false }
+      reading = takeBody(index, client, body, arrived)
+      if client.pointee.phase != .body && client.pointee.phase != .waiting { return reading }
     }
     if waits {
       if !enqueue(index, client, forCookieServer: cause == .cookieFull) { queueIsFull(index, client) }
-      return client.pointee.phase == .head
+      return client.pointee.reading(goesOn: client.pointee.phase == .head)
     }
-    return sendExchange(index, client, to: server, mayReuse: true) && goesOn
+    let sent: Reading = sendExchange(index, client, to: server, mayReuse: true)
+    return sent == .goesOn ? reading : sent
   }
 
   mutating func holdRest(_ client: Client, _ head: RequestHead, _ count: Int) {
@@ -260,16 +286,17 @@ extension Worker {
 
   /// OPTIONS or TRACE that may go no further.
   @inline(never)
-  private mutating func answerHere(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
+  private mutating func answerHere(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Reading
+  {
     holdRest(client, head, count)
     if head.method != .options {
       answer(index, client, status: 501, "TRACE is not supported")
-      return true
+      return client.pointee.reading(goesOn: true)
     }
     let closes = !client.pointee.keepsAlive || !head.framing.isNone || mustClose(client)
     let written = LocalResponse.writeOptions(date: date.text(), closes: closes, to: scratch, capacity: scratchByteCount)
     finishAnswer(index, client, written, closes: closes)
-    return true
+    return client.pointee.reading(goesOn: true)
   }
 
   @inline(__always)
@@ -301,10 +328,9 @@ extension Worker {
     return Int(exchange.pointee.exchange.requestSentCount) < exchange.pointee.exchange.request.count
   }
 
-  /// Takes `count` bytes of a body at `bytes`; what belongs to the next request is kept. False when reading cannot go on
-  /// now.
+  /// Takes `count` bytes of a body at `bytes`; what belongs to the next request is kept.
   mutating func takeBody(_ index: ClientIndex, _ client: Client, _ bytes: UnsafeMutablePointer<UInt8>, _ count: Int)
-    -> Bool
+    -> Reading
   {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     if client.pointee.exchange.awaitsContinue {
@@ -317,7 +343,7 @@ extension Worker {
       let here = Int(min(Int64(count), client.pointee.exchange.bodyByteCount))
       client.pointee.exchange.bodyByteCount &-= Int64(here)
       client.pointee.exchange.notes.bytesIn &+= Int64(here)
-      if client.pointee.exchange.bodyByteCount == 0 { client.pointee.phase = .waiting }
+      if client.pointee.exchange.bodyByteCount == 0 { changePhase(of: client, by: .bodyEnded) }
       noteBodyProgress(index, client, here)
       client.pointee.stream.holdNext(bytes + here, count &- here, &buffers)
       return passBody(index, client, bytes, here)
@@ -325,15 +351,15 @@ extension Worker {
     let step = client.pointee.exchange.chunkedBody.read(bytes, count: count, output: .chunked, scratch: scratch)
     if case .fault(let fault) = step.status {
       badBody(index, client, status: 400, fault.words)
-      return false
+      return client.pointee.reading(goesOn: false)
     }
     client.pointee.exchange.bodyByteCount &+= Int64(step.payloadCount)
     client.pointee.exchange.notes.bytesIn &+= Int64(step.consumed)
     if client.pointee.exchange.bodyByteCount > listener.pointee.maximumBodyByteCount {
       badBody(index, client, status: 413, "the body is larger than this listener allows")
-      return false
+      return client.pointee.reading(goesOn: false)
     }
-    if step.status.isEnd { client.pointee.phase = .waiting }
+    if step.status.isEnd { changePhase(of: client, by: .bodyEnded) }
     noteBodyProgress(index, client, step.consumed)
     let rest = count &- step.consumed
     if step.status.isEnd {
@@ -343,7 +369,7 @@ extension Worker {
     }
     if step.status.isMore && client.pointee.stream.hasEnded && step.consumed < count {
       clientEndedWhileReading(index, client)
-      return false
+      return client.pointee.reading(goesOn: false)
     }
     // An unfinished size line is kept until more has come.
     let canGoOn = step.status.isEnd || step.consumed == count || client.pointee.stream.mayRead
@@ -351,18 +377,18 @@ extension Worker {
       step.writtenCount > 0
       ? passBody(index, client, scratch, step.writtenCount)
       : passBody(index, client, bytes + step.forward.offset, step.forward.count)
-    return passed && canGoOn
+    return passed == .goesOn && !canGoOn ? .stops : passed
   }
 
   /// Body bytes go beside the head if that has not been sent and there is room, else to the server.
   private mutating func passBody(
     _ index: ClientIndex, _ client: Client, _ bytes: UnsafePointer<UInt8>, _ count: Int
-  ) -> Bool {
+  ) -> Reading {
     if count == 0 || client.pointee.exchange.bodyIsDropped {
       // What is dropped here is in no buffer: the request must not be sent again as if it were whole.
       if count > 0 { client.pointee.exchange.isPastHolding = true }
       if client.pointee.phase == .waiting { awaitAnswer(index, client) }
-      return true
+      return .goesOn
     }
     let server = client.pointee.upstream
     let isHolding = !client.pointee.exchange.isPastHolding && !client.pointee.exchange.answerHasBegun
@@ -371,20 +397,20 @@ extension Worker {
     let total = client.pointee.exchange.request.count &+ count
     if isHolding && (total <= limit || total <= Self.largestHeldByteCount && mayBeRefused(server)) {
       buffers.append(bytes, count, to: &client.pointee.exchange.request)
-      return !server.exists ? true : sendRequest(index, client, upstreams[server])
+      return !server.exists ? .goesOn : sendRequest(index, client, upstreams[server])
     }
     client.pointee.exchange.isPastHolding = true
     if !server.exists {
       // The head is about to be sent: keep this little behind it.
       buffers.append(bytes, count, to: &client.pointee.exchange.request)
-      return true
+      return .goesOn
     }
     let upstream = upstreams[server]
     if upstream.pointee.phase == .connecting
       || Int(client.pointee.exchange.requestSentCount) < client.pointee.exchange.request.count
     {
       buffers.append(bytes, count, to: &client.pointee.exchange.request)
-      return true
+      return .goesOn
     }
     if !upstream.pointee.stream.write(bytes, count, &buffers) { return serverRefusesBody(index, client, server) }
     client.pointee.stream.growWindow(readCount: count, largest: Self.largestWindow)
@@ -392,7 +418,7 @@ extension Worker {
       upstream.pointee.stream.noteUndelivered()
       awaitAnswer(index, client)
     }
-    return true
+    return .goesOn
   }
 
   /// Whether nothing shows yet that a server of HTTP/2 has accepted the request's stream.
@@ -405,7 +431,7 @@ extension Worker {
   private mutating func badBody(_ index: ClientIndex, _ client: Client, status: Int, _ reason: StaticString) {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     let ending = status == 413 ? Ending.tooLarge : .malformed
-    if endedAnswered(client, ending) { return }
+    if endIfAnswered(client, ending) == .taken { return }
     client.pointee.exchange.notes.ending = ending
     if client.pointee.exchange.headIsSent {
       cutOff(index, client)

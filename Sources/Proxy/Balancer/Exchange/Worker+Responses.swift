@@ -27,7 +27,9 @@ extension Worker {
         goOnLater(index, upstream)
         return
       }
-      if upstream.pointee.phase == .body && isSpliced(upstream) && spliceAnswerBody(index, upstream, place, client) {
+      if upstream.pointee.phase == .body && isSpliced(upstream)
+        && spliceAnswerBody(index, upstream, place, client) == .taken
+      {
         if upstream.pointee.generation != generation || upstream.pointee.phase != .body { return }
         continue
       }
@@ -105,16 +107,20 @@ extension Worker {
       blame(upstream.pointee.server, for: failure, client)
     }
     let terms = snapshot.pools.at(client.pointee.exchange.pool)
-    if terms.pointee.terms.retries(status: Int32(head.status)), repeatedAfterStatus(index, upstream, place, client) {
+    if terms.pointee.terms.retries(status: Int32(head.status)),
+      repeatAfterStatus(index, upstream, place, client) == .taken
+    {
       return
     }
-    if client.pointee.exchange.isWithAuthServer, tookAdmission(index, upstream, place, client, &head, count) { return }
-    if head.status >= 500, replacedByCopy(place, client, upstream, status: Int(head.status)) { return }
+    if client.pointee.exchange.isWithAuthServer, takeAdmission(index, upstream, place, client, &head, count) == .taken {
+      return
+    }
+    if head.status >= 500, replaceByCopy(place, client, upstream, status: Int(head.status)) == .taken { return }
     if let layers = client.pointee.exchange.layers, layers.pointee.cache.role != .none {
       showToCache(client, layers, head)
     }
-    if head.status >= 400, intercepted(place, client, upstream, head) { return }
-    if client.pointee.carrier.exists && !streamTakesAnswer(place, client, upstream, head) { return }
+    if head.status >= 400, intercept(place, client, upstream, head) == .taken { return }
+    if client.pointee.carrier.exists && prepareStreamResponse(place, client, upstream, head) == .taken { return }
     client.pointee.exchange.notes.status = UInt16(truncatingIfNeeded: head.status)
     client.pointee.exchange.notes.isServerStatus = true
     client.pointee.exchange.notes.firstByteAt = now.nanoseconds
@@ -161,7 +167,7 @@ extension Worker {
     if Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count {
       dropRequest(client)
     }
-    upstream.pointee.phase = .body
+    changePhase(of: upstream, by: .headParsed)
     upstream.pointee.bodyRemaining = max(0, head.contentLength)
     upstream.pointee.chunkedBody = ChunkedBody()
     if upstream.pointee.stream.http2 != nil {
@@ -249,11 +255,11 @@ extension Worker {
       && clients[upstream.pointee.client].pointee.exchange.layers?.pointee.readsBody != true
   }
 
-  /// False: nothing was moved, and a read tells why.
+  /// Declines if nothing was moved, and a read then tells why.
   @inline(never)
   private mutating func spliceAnswerBody(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
-  ) -> Bool {
+  ) -> Handling {
     let limit = Int(min(Int64(room(for: upstream.pointee.stream)), upstream.pointee.bodyRemaining))
     switch splice(&upstream.pointee.stream, &client.pointee.stream, limit: limit) {
     case .bytes(let count):
@@ -265,13 +271,13 @@ extension Worker {
       } else {
         bodyGoesOn(place, client, outputWaits: !client.pointee.stream.output.isEmpty)
       }
-    case .nothing: return false
+    case .nothing: return .declined
     case .senderFailed: serverFailed(index, upstream, .closed)
     case .receiverFailed(let taken):
       client.pointee.exchange.notes.bytesOut &+= Int64(taken)
       clientIsGone(place, client)
     }
-    return true
+    return .taken
   }
 
   /// Head, from the scratch memory, and body to the client in one call: the head goes where the server's stood, right before
@@ -373,12 +379,13 @@ extension Worker {
     var isReusable = false
     switch standing(client).answerEnded(isClean: isClean) {
     case .awaitRest:
-      upstream.pointee.phase = .answered
+      changePhase(of: upstream, by: .respondedEarly)
       return restOfRequestIsDue(place, client)
     case .reuseUpstream:
-      // A sign-in has to end on the connection that it began on.
+      // A sign-in has to end on the connection that it began on. A stream of HTTP/2 is never such a connection.
       isReusable =
-        !upstream.pointee.isOutdated || client.pointee.exchange.signsIn && client.pointee.exchange.notes.status == 401
+        !upstream.pointee.isOutdated
+        || upstream.pointee.isPinned && client.pointee.exchange.signsIn && client.pointee.exchange.notes.status == 401
     case .closeUpstream: break
     case .closeBoth: client.pointee.keepsAlive = false
     }
@@ -408,7 +415,7 @@ extension Worker {
 
   @inline(__always)
   mutating func awaitNextRequest(_ place: ClientIndex, _ client: Client) {
-    client.pointee.phase = .head
+    changePhase(of: client, by: .keptAlive)
     client.pointee.idleSince = tick
     timers.set(place, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
     if !client.pointee.stream.isRegistered { watch(place, client) }

@@ -7,14 +7,13 @@ internal import Routing
 internal import Templates
 
 extension Worker {
-  /// Finds the route of a request. True: it has been answered, and reading may go on. False: it goes to the pool that is
-  /// noted in the exchange.
+  /// Finds the route of a request. A declined request goes to the pool that is noted in the exchange.
   @inline(never)
-  mutating func answeredByRoute(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
+  mutating func applyRoutes(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Handling {
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea) else {
-      if tookDefaultSplit(client, head) { return false }
+      if tookDefaultSplit(client, head) { return .declined }
       refuse(index, client, head, count, status: 400, "the path is ambiguous")
-      return true
+      return .taken
     }
     let host = TargetHost(head, of: receiveStart)
     var request = RouteRequest(
@@ -29,60 +28,60 @@ extension Worker {
       case .differs:
         if route.pointee.guardsByHeader, route.pointee.match.matchesHiddenField(of: request, patternMatcher) {
           refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
-          return true
+          return .taken
         }
         if path.hasEncodedSlash, protectsAsSent(route, request) {
           guard path.hasDots || route.pointee.layers?.pointee.groups.isEmpty == false else { break search }
           refuse(index, client, head, count, status: 400, "the path is ambiguous")
-          return true
+          return .taken
         }
         place &+= 1
       case .tooHard:
         refuse(index, client, head, count, status: 400, "matching the path against the routes took too long")
-        return true
+        return .taken
       case .matches:
         guard route.pointee.exceptsByHeader, evadesException(of: place, request, client) else { break search }
         refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
-        return true
+        return .taken
       }
     }
     if place < routes.count, routes[place].servesFiles, !reconcileAliases(request, client, &place) {
       refuse(index, client, head, count, status: 400, "the path is ambiguous")
-      return true
+      return .taken
     }
     if place < routes.count {
       let route = routes.baseAddress! + place
       client.pointee.exchange.route = Int32(truncatingIfNeeded: place)
       client.pointee.exchange.pool = route.pointee.pool
       if !route.pointee.refusalRules.isEmpty { saveForRefusal(client, request, route) }
-      if let rate = route.pointee.rate, isOverRate(index, client, head, count, rate) { return true }
-      if hasLayers || route.pointee.layers != nil, stoppedByLayers(index, client, request, count) { return true }
+      if let rate = route.pointee.rate, limitRate(index, client, head, count, rate) == .taken { return .taken }
+      if hasLayers || route.pointee.layers != nil, runLayers(index, client, request, count) == .taken { return .taken }
       switch route.pointee.action {
       case .pool:
-        return path.hasDots && route.pointee.rewrite?.applies(to: path) != true
-          && refusedAsSent(index, client, head, count, path)
+        guard path.hasDots, route.pointee.rewrite?.applies(to: path) != true else { return .declined }
+        return checkPathAsSent(index, client, head, count, path)
       case .redirect(let start, let target):
         redirect(index, client, head, count, start, target, path)
-        return true
+        return .taken
       case .respond(let start, let body):
         respond(index, client, head, count, start, fields: .empty, body: body)
-        return true
+        return .taken
       case .files(let root, let name):
         let folder = FileRoot(root: root, index: name, isRedirected: !route.pointee.isExact)
         serveFile(index, client, request, count, folder, route.pointee.rewrite)
-        return true
+        return .taken
       }
     }
     if client.pointee.exchange.pool.exists {
-      return hasLayers && stoppedByLayers(index, client, request, count)
-        || path.hasDots && refusedAsSent(index, client, head, count, path)
+      if hasLayers, runLayers(index, client, request, count) == .taken { return .taken }
+      return path.hasDots ? checkPathAsSent(index, client, head, count, path) : .declined
     }
     if mayBeCoalesced(client, head) {
       refuseMisdirected(index, client, head, count)
     } else {
       refuse(index, client, head, count, status: 404, "no route of this listener matches this request")
     }
-    return true
+    return .taken
   }
 
   /// Whether the route's `not` would leave this request to a protection, if Connection did not hide a header.
@@ -94,15 +93,15 @@ extension Worker {
     return !client.pointee.exchange.pool.exists || routes[(place + 1)...].contains(where: \.protects)
   }
 
-  /// Whether the source, or the value of a field, has sent too much; answered then.
-  mutating func isOverRate(
+  /// Responds with 429 if the source, or the value of a field, has sent too much.
+  mutating func limitRate(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
-  ) -> Bool {
-    if client.pointee.isVisit { return false }
+  ) -> Handling {
+    if client.pointee.isVisit { return .declined }
     // A request pays once: before it waits for its admission, or after it if the admission supplies the value.
-    if case .admittedAsSent? = client.pointee.exchange.layers?.pointee.auth { return false }
+    if case .admittedAsSent? = client.pointee.exchange.layers?.pointee.auth { return .declined }
     let hasWaited = client.pointee.exchange.layers.map { $0.pointee.auth != .none } ?? false
-    guard hasWaited == isCopied(rate.field, client) else { return false }
+    guard hasWaited == isCopied(rate.field, client) else { return .declined }
     let wait: Int64
     if hasWaited {
       let value = copiedFields(client)?.first { $0.name.spells(rate.field) }?.value
@@ -117,28 +116,28 @@ extension Worker {
       let value = only.map { Text(start: receiveStart + $0.offset, count: $0.count) } ?? .empty
       wait = shared.rates.take(value, rule: rate.name, rate.rule, now: now)
     }
-    if wait == 0 { return false }
+    if wait == 0 { return .declined }
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     takeWholeBody(client, head, count)
     answer(
       index, client, status: 429, "the rate limit of this route was exceeded",
       retryAfterSeconds: Int((wait + 999_999_999) / 1_000_000_000))
-    return true
+    return .taken
   }
 
   /// The server gets `/admin/../x` as it was sent, and may route by its beginning. So a route that closes `/admin` closes that too.
-  private mutating func refusedAsSent(
+  private mutating func checkPathAsSent(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ path: TargetPath
-  ) -> Bool {
+  ) -> Handling {
     let request = routeRequest(head, client, path: path.unresolved(of: receiveStart, area: pathArea))
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     switch routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action {
     case .respond: break
     case .redirect where request.path.climbs: break
-    default: return false
+    default: return .declined
     }
     refuse(index, client, head, count, status: 400, "the path is ambiguous")
-    return true
+    return .taken
   }
 
   func routeRequest(_ head: RequestHead, _ client: Client, path: TargetPath) -> RouteRequest {
@@ -259,7 +258,7 @@ extension Worker {
       return
     }
     let end = Int(head.byteCount) + Int(head.contentLength)
-    client.pointee.phase = .waiting
+    changePhase(of: client, by: .bodyEnded)
     client.pointee.stream.holdNext(receiveStart + end, count - end, &buffers)
   }
 }

@@ -3,8 +3,8 @@
 internal import HTTP1
 
 extension Worker {
-  /// Gives the prepared request to `server`. False when reading from the client cannot go on now.
-  mutating func sendExchange(_ index: ClientIndex, _ client: Client, to server: ServerSlot, mayReuse: Bool) -> Bool {
+  /// Gives the prepared request to `server`.
+  mutating func sendExchange(_ index: ClientIndex, _ client: Client, to server: ServerSlot, mayReuse: Bool) -> Reading {
     // A request that cannot be sent again as a whole is not risked on a connection that the server has closed, or is about to.
     let reuse: Reuse = !mayReuse ? .none : isRepeatable(client) ? .any : .fresh
     if snapshot.hasOwnHosts { writeHost(client, of: server) }
@@ -12,11 +12,11 @@ extension Worker {
     if found == .full {
       let isForCookie = client.pointee.exchange.cookieServer == server
       if !enqueue(index, client, forCookieServer: isForCookie) { queueIsFull(index, client) }
-      return client.pointee.phase == .head
+      return client.pointee.reading(goesOn: client.pointee.phase == .head)
     }
     guard case .upstream(let opened) = found else {
       connectFailedAtOnce(index, client, server, found)
-      return client.pointee.phase == .head
+      return client.pointee.reading(goesOn: client.pointee.phase == .head)
     }
     client.pointee.exchange.requestSentCount = 0
     counters.servers[server].requests.increase()
@@ -24,7 +24,7 @@ extension Worker {
     upstream.pointee.stream.undelivered = 0
     if upstream.pointee.phase == .connecting {
       timers.set(index, tick &+ snapshot.pools[snapshot.servers[server].pool].connect)
-      return false
+      return .stops
     }
     // On an open connection no deadline was set yet: the client's time for its body begins.
     if client.pointee.phase == .body { awaitBody(index, client) }
@@ -39,14 +39,14 @@ extension Worker {
     if client.pointee.exchange.originalHost.hasBlock { buffers.give(&client.pointee.exchange.originalHost) }
   }
 
-  /// Sends what is left of the held request. False when reading from the client cannot go on now.
+  /// Sends what is left of the held request.
   @inline(__always)
-  mutating func sendRequest(_ index: ClientIndex, _ client: Client, _ upstream: Upstream) -> Bool {
-    if upstream.pointee.phase == .connecting { return true }
+  mutating func sendRequest(_ index: ClientIndex, _ client: Client, _ upstream: Upstream) -> Reading {
+    if upstream.pointee.phase == .connecting { return .goesOn }
     let sent = Int(client.pointee.exchange.requestSentCount)
     let request = client.pointee.exchange.request
     let count = request.count &- sent
-    if count == 0 { return true }
+    if count == 0 { return .goesOn }
     guard let taken = upstream.pointee.stream.offer(request.bytes + sent, count, &buffers) else {
       return serverRefusesBody(index, client, client.pointee.upstream)
     }
@@ -54,9 +54,9 @@ extension Worker {
     if taken < count || sent > 0 { upstream.pointee.stream.noteUndelivered() }
     if client.pointee.phase == .waiting {
       awaitAnswer(index, client)
-      return false
+      return .stops
     }
-    return taken == count
+    return taken == count ? .goesOn : .stops
   }
 
   /// The server's socket can be written again, or has just been connected.

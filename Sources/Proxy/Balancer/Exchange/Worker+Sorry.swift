@@ -42,65 +42,66 @@ enum SorrySite {
 
 extension Worker {
   /// Answers a request by the sorry site of its pool. `head` is a parse of `bytes`, which are not within the target area;
-  /// what came behind it has been taken. False, and nothing is sent, if the pool has none or it is not there.
+  /// what came behind it has been taken. Declines if the pool has none or it is not there.
   /// A last good copy comes before the sorry site.
   @inline(never)
   mutating func sorry(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead?, of bytes: UnsafePointer<UInt8>,
     _ rewrite: PrefixRewrite?
-  ) -> Bool {
-    if servedCopy(index, client, isForwarded: false) { return true }
+  ) -> Handling {
+    if serveCopy(index, client, isForwarded: false) == .taken { return .taken }
     switch snapshot.pools[client.pointee.exchange.pool].terms.sorry {
-    case .none: return false
+    case .none: return .declined
     case .respond(let start, let body):
       client.pointee.exchange.notes.ending = .sorrySite
       sendPrepared(index, client, start, lines: .empty, body: body)
-      return true
+      return .taken
     case .files(let root, let name, let pageLines, let fileLines):
       let isRead = client.pointee.exchange.method == .get || client.pointee.exchange.method == .head
       if !isRead {
         let start: StaticString = "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n"
         client.pointee.exchange.notes.ending = .sorrySite
         sendPrepared(index, client, Text(start), lines: pageLines)
-        return true
+        return .taken
       }
       let folder = FileRoot(root: root, index: name, isRedirected: true)
-      if let head, sorryFile(index, client, head, of: bytes, folder, rewrite, fileLines) { return true }
+      if let head, sorryFile(index, client, head, of: bytes, folder, rewrite, fileLines) == .taken { return .taken }
       return sorryPage(index, client, folder, pageLines)
     }
   }
 
   /// As `sorry`, for a request that is held: it has waited, or a server has failed it.
   @inline(never)
-  mutating func sorryForHeld(_ index: ClientIndex, _ client: Client) -> Bool {
+  mutating func sorryForHeld(_ index: ClientIndex, _ client: Client) -> Handling {
     let pool = snapshot.pools.at(client.pointee.exchange.pool)
     if pool.pointee.terms.sorry.isNone || client.pointee.exchange.request.isEmpty
       || client.pointee.exchange.isWithAuthServer
     {
-      return false
+      return .declined
     }
     return sorry(index, client, parseHeld(client), of: scratch, nil)
   }
 
-  /// The file that the path names; false where it names none, or the page itself.
+  /// The file that the path names. Declines where it names none, or the page itself.
   private mutating func sorryFile(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ folder: FileRoot,
     _ rewrite: PrefixRewrite?, _ lines: Text
-  ) -> Bool {
+  ) -> Handling {
     guard let path = TargetPath.read(head, of: bytes, area: pathArea), path.text.last != 47,
       let relative = filePath(path, rewrite, folder), !relative.elementsEqual(folder.index),
       let (raw, version) = openSorry(folder, relative)
-    else { return false }
+    else { return .declined }
     let answer = FileAnswer.decide(head, of: bytes, version)
     serve(index, client, raw, version, answer, MediaTypes.type(of: relative), lines: lines, ending: .sorrySite)
-    return true
+    return .taken
   }
 
-  private mutating func sorryPage(_ index: ClientIndex, _ client: Client, _ folder: FileRoot, _ lines: Text) -> Bool {
-    guard let (raw, version) = openSorry(folder, folder.index) else { return false }
+  private mutating func sorryPage(_ index: ClientIndex, _ client: Client, _ folder: FileRoot, _ lines: Text) -> Handling
+  {
+    guard let (raw, version) = openSorry(folder, folder.index) else { return .declined }
     let type = MediaTypes.type(of: folder.index)
     serve(index, client, raw, version, .unavailable, type, lines: lines, ending: .sorrySite)
-    return true
+    return .taken
   }
 
   private func openSorry(_ folder: FileRoot, _ path: Text) -> (descriptor: Int32, version: FileVersion)? {

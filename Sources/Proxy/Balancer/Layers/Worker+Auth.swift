@@ -7,39 +7,39 @@ internal import Routing
 internal import Templates
 
 extension Worker {
-  /// True: the request has been answered, or waits for admission.
-  mutating func stoppedByAuth(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
+  /// A taken request has been answered, or waits for admission.
+  mutating func authorize(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Handling {
     let protects: Bool = listenerLayers(client)?.pointee.protects == true
     if protects, evadedRoute(request, client, among: .accessRules) != nil, isOfRestrictedSite(request, client) {
       refuse(index, client, request.head, count, status: 400, "the path is ambiguous")
-      return true
+      return .taken
     }
     // Some servers decode a host, or take the first name of a list.
     if protects, request.head.host.text(of: receiveStart).contains(where: Text("%,;").contains) {
       refuse(index, client, request.head, count, status: 400, "the host is ambiguous")
-      return true
+      return .taken
     }
-    if listenerLayers(client)?.pointee.limitsRates == true, exceedsEvadedLimit(index, client, request, count) {
-      return true
+    if listenerLayers(client)?.pointee.limitsRates == true, limitEvadedRate(index, client, request, count) == .taken {
+      return .taken
     }
     if client.pointee.exchange.layers?.pointee.awaitsCertificate == true, leadsToSignIn(client) {
       refuse(index, client, request.head, count, status: 503, "signing in needs HTTPS, which has no certificate yet")
-      return true
+      return .taken
     }
-    guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee else { return false }
+    guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee else { return .declined }
     let layers = layers(of: client)
     layers.pointee.isPrivate = true
-    if layers.pointee.auth == .admitted(auth.identity) { return false }
+    if layers.pointee.auth == .admitted(auth.identity) { return .declined }
     buffers.give(&layers.pointee.user)
     buffers.give(&layers.pointee.copiedLines)
     buffers.give(&layers.pointee.requestLines)
     // The first admission may have renewed the session.
     if layers.pointee.auth != .admittedAsSent(auth.identity) { buffers.give(&layers.pointee.responseLines) }
     guard case .forward(let pool, let target, _) = auth.method else {
-      return stoppedByPassword(index, client, request.head, count, auth)
+      return checkPassword(index, client, request.head, count, auth)
     }
     askAuthServer(index, client, request, count, auth.identity, pool, target)
-    return true
+    return .taken
   }
 
   /// Whether the route has `auth`, or leads to the pages of an authentication server.
@@ -175,7 +175,7 @@ extension Worker {
     holdRest(client, head, count)
     // After any other end, the unread body must not be taken for the next request.
     if client.pointee.phase == .body { (client.pointee.keepsAlive, client.pointee.expectsMore) = (false, true) }
-    client.pointee.phase = .waiting
+    changePhase(of: client, by: .authBegan)
   }
 
   /// The exchange has no server any more. Overwrites the receive area.
@@ -194,9 +194,8 @@ extension Worker {
     receiveStart.update(from: layers.pointee.head.bytes, count: count)
     buffers.give(&layers.pointee.head)
     count += client.pointee.stream.takeInput(receiveStart + count, &buffers)
-    let generation = client.pointee.generation
-    if restartExchange(index, client, count), client.pointee.generation == generation { readClient(index, client) }
-    guard client.pointee.generation == generation else { return }
+    if restartExchange(index, client, count) == .goesOn { readClient(index, client) }
+    guard client.pointee.isOpen else { return }
     // No event repeats an end that came during the wait.
     if client.pointee.stream.peerClosed { goOnLater(index, client) }
     watch(index, client)

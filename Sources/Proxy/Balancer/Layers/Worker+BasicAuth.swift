@@ -6,20 +6,20 @@ internal import Passwords
 internal import Primitives
 
 extension Worker {
-  /// False: the request is admitted.
-  mutating func stoppedByPassword(
+  /// A declined request is admitted.
+  mutating func checkPassword(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ auth: AuthRecord
-  ) -> Bool {
+  ) -> Handling {
     guard case .basic(let users, let unmanaged, let challenge) = auth.method else {
       preconditionFailure("the route has passwords")
     }
     let (layers, checker, table) = (layers(of: client), unmanaged.takeUnretainedValue(), users.takeUnretainedValue())
-    func refused(_ status: Int, _ reason: StaticString) -> Bool {
+    func refused(_ status: Int, _ reason: StaticString) -> Handling {
       (layers.pointee.auth, client.pointee.exchange.notes.ending) =
         status == 401 ? (.wrongPassword, .unauthorized) : (.timedOut, .authBusy)
       takeWholeBody(client, head, count)
       answer(index, client, status: status, reason, retryAfterSeconds: status == 401 ? 0 : 1)
-      return true
+      return .taken
     }
     if layers.pointee.auth == .timedOut { return refused(503, "the password could not be checked in time") }
     guard layers.pointee.auth != .wrongPassword, let credentials = credentials(head) else {
@@ -30,7 +30,7 @@ extension Worker {
     if let user = checker.cachedUser(key, in: table) {
       buffers.append(user, user.count, to: &layers.pointee.user)
       layers.pointee.auth = .admitted(auth.identity)
-      return false
+      return .declined
     }
     let (token, source) = (EventToken(index, client), Rendezvous.key(of: client.pointee.source))
     let admission = checker.submit(key, Array(credentials), to: table, source: source) {
@@ -43,7 +43,7 @@ extension Worker {
     case .queued:
       setAside(client, head, count, as: .hashing(auth.identity, key))
       timers.set(index, tick &+ Snapshot.ticks(PasswordChecker.timeout))
-      return true
+      return .taken
     }
   }
 

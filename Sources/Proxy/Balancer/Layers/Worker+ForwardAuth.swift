@@ -53,12 +53,12 @@ extension Worker {
     return route.match.verdict(on: sent, patternMatcher) == .matches ? .inNamesAndAlone : .inNames
   }
 
-  /// The authentication server's final head is among the `count` bytes of the receive area. False: it goes on to the client.
+  /// The authentication server's final head is among the `count` bytes of the receive area. A declined one goes on to the client.
   @inline(never)
-  mutating func tookAdmission(
+  mutating func takeAdmission(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ head: inout ResponseHead,
     _ count: Int
-  ) -> Bool {
+  ) -> Handling {
     let layers = layers(of: client)
     // For a client's HEAD, the body of the response to our GET stays unread.
     if client.pointee.exchange.method.isHead { head.flags.remove(.keepAlive) }
@@ -67,12 +67,12 @@ extension Worker {
       for field in HeadFields(Text(start: receiveStart, count: Int(head.byteCount)))
       where field.name.spells("proxy-authenticate") { buffers.append(field.line, to: &layers.pointee.responseLines) }
       layers.pointee.auth = .turnedAway
-      return false
+      return .declined
     }
     let end = end(of: head, count)
     if end > count && end <= Self.largestAwaitedAdmission {
       upstream.pointee.stream.hold(receiveStart, count, &buffers)
-      return true
+      return .taken
     }
     sample(client, of: upstream.pointee.server, isError: false)
     let copy = copiedHeaders(client, identity)
@@ -88,7 +88,7 @@ extension Worker {
     let reuse = isClean && isShared && isDrained(upstream)
     releaseServer(index, upstream, reuse: reuse)
     resumeAfterAuth(place, client, as: copy == nil ? .none : isLast ? .admitted(identity) : .admittedAsSent(identity))
-    return true
+    return .taken
   }
 
   /// The least length of the whole response; `Int.max` if only the connection's end would tell.

@@ -62,30 +62,30 @@ extension Worker {
     return session.clientCommonName
   }
 
-  /// The request has its route, or the listener's pool. True: it has been answered or waits for admission.
+  /// The request has its route, or the listener's pool. A taken request has been answered or waits for admission.
   @inline(never)
-  mutating func stoppedByLayers(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
-    if stoppedByAuth(index, client, request, count) { return true }
+  mutating func runLayers(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Handling {
+    if authorize(index, client, request, count) == .taken { return .taken }
     if listenerLayers(client)?.pointee.hasAllowList == true, passesAllowList(request, client) {
       layers(of: client).pointee.isPrivate = true
     }
     if !request.head.method.isSafe { noteChange(client, request.head) }
-    guard let route = route(of: client), let own = route.pointee.layers else { return false }
+    guard let route = route(of: client), let own = route.pointee.layers else { return .declined }
     client.pointee.exchange.pool = stickySide(client, request.head) ?? pool(of: route.pointee, for: request.source)
-    if refusedByTemplates(index, client, request, count, own) { return true }
+    if renderTemplates(index, client, request, count, own) == .taken { return .taken }
     if let cache = own.pointee.cache { beginCache(client, request, cache) }
-    return false
+    return .declined
   }
 
   /// Another spelling of a limited path uses up that limit. A refusal could hit the application's true path, such as `/login/`.
   @inline(never)
-  mutating func exceedsEvadedLimit(
+  mutating func limitEvadedRate(
     _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int
-  ) -> Bool {
+  ) -> Handling {
     guard let place = evadedRoute(request, client, among: .rateLimits), place != client.pointee.exchange.route,
       let rate = snapshot.listeners[Int(client.pointee.listener)].routes[place].rate
-    else { return false }
-    return isOverRate(index, client, request.head, count, rate)
+    else { return .declined }
+    return limitRate(index, client, request.head, count, rate)
   }
 
   /// Adds the layers' part to the head for the server, after the route's fixed edits.

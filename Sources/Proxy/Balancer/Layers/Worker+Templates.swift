@@ -117,14 +117,14 @@ extension Worker {
 
   // MARK: Routes
 
-  /// Prepares the route's headers and path. True: the request has been refused.
-  mutating func refusedByTemplates(
+  /// Prepares the route's headers and path. It takes a request by refusing it.
+  mutating func renderTemplates(
     _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int, _ route: UnsafePointer<RouteLayers>
-  ) -> Bool {
+  ) -> Handling {
     let (layers, source) = (layers(of: client), values(of: request.head, client, path: request.path))
-    func refused(_ status: Int, _ reason: StaticString) -> Bool {
+    func refused(_ status: Int, _ reason: StaticString) -> Handling {
       refuse(index, client, request.head, count, status: status, reason)
-      return true
+      return .taken
     }
     if case .request(let values) = source, values.mixesSlashes, mayEvadePattern(request, client) {
       return refused(400, "the path is ambiguous")
@@ -135,7 +135,7 @@ extension Worker {
       return refused(431, "the headers that the route adds would be too large")
     }
     buffers.append(lines.text, to: &layers.pointee.requestLines)
-    if route.pointee.path.isEmpty { return false }
+    if route.pointee.path.isEmpty { return .declined }
     var target = render(route.pointee.path, client, source, limit: Self.largestRequestText)
     target.joinLeadingSlashes()
     let path = Text(rebasing: target.text.prefix { $0 != UInt8(ascii: "?") })
@@ -144,7 +144,7 @@ extension Worker {
     // A client's text must not lead out of the template's directory.
     if PathReading.lenient.read(path, into: scratch) == nil { return refused(400, "the path is ambiguous") }
     buffers.append(target.text, to: &layers.pointee.target)
-    return false
+    return .declined
   }
 
   mutating func applyTemplates(_ client: Client, _ route: UnsafePointer<RouteLayers>, to head: inout HeadEditor) {
@@ -188,7 +188,7 @@ extension Worker {
 
   // MARK: Saved values
 
-  /// A rate limit or `auth` may refuse the request before `refusedByTemplates` saves the final values.
+  /// A rate limit or `auth` may refuse the request before `renderTemplates` saves the final values.
   @inline(never)
   mutating func saveForRefusal(_ client: Client, _ request: RouteRequest, _ route: UnsafePointer<RouteRecord>) {
     guard let own = route.pointee.layers, !own.pointee.savedValues.isEmpty else { return }

@@ -325,7 +325,7 @@ extension Worker {
       let server = client.pointee.upstream
       if server.exists && upstreams[server].pointee.phase == .connecting { return .leftConnecting }
       return hasAnswer ? .leftAnswer : .leftWaiting
-    case .proxyHeader, .hello, .handshake, .head, .file, .closing, .lingering, .carrier: return .leftAnswer
+    case .closed, .proxyHeader, .hello, .handshake, .head, .file, .closing, .lingering, .carrier: return .leftAnswer
     }
   }
 

@@ -348,6 +348,7 @@ struct Housekeeper: ~Copyable {
       case .pageInDoubt(let url, let listener, let port): plane.cache.probe(url, on: listener, port: port)
       case .controlRequest(let request, let server): ejections.offer(request, for: server.offset, registry, now: now)
       case .freedMemory: Heap.releaseFreePages()
+      case .illegalEvent(let cause): self.report(.illegalEvent(cause))
       case .ended: endedWorkers.insert(worker)
       case .failed(let words):
         if !warnings.contains(words) && warnings.count < 32 { warnings.append(words) }

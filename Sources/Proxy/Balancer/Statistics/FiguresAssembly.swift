@@ -14,6 +14,7 @@ final class FiguresAssembly {
 
   func figures(now: Instant) -> BalancerFigures {
     var figures = BalancerFigures(taken: now.nanoseconds, accessLog: plane.accessLog.figures)
+    figures.illegalEvents = plane.shared.illegalEvents.pointee.load(ordering: .relaxed)
     let (configuration, layout) = (plane.configuration, plane.layout)
     for (place, listener) in configuration.listeners.enumerated() {
       figures.listeners.append(self.listener(listener, layout.listeners[place]))

@@ -14,14 +14,14 @@ extension Worker {
 
   /// Takes the `count` bytes in the receive area if they begin with the preface. Only a connection's first bytes may.
   @inline(never)
-  mutating func beganHTTP2(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
+  mutating func beginHTTP2(_ index: ClientIndex, _ client: Client, _ count: Int) -> Handling {
     guard !client.pointee.hasServed, !client.pointee.endsTLS, !client.pointee.carrier.exists,
       Text(start: receiveStart, count: count).starts(with: Text("PRI * HTTP/2.0\r\n"))
-    else { return false }
+    else { return .declined }
     client.pointee.headHasBegun = false
     client.pointee.stream.hold(receiveStart, count, &buffers)
     becomeCarrier(index, client)
-    return true
+    return .taken
   }
 
   mutating func becomeCarrier(_ index: ClientIndex, _ client: Client) {
@@ -29,7 +29,7 @@ extension Worker {
     // A reload may have turned HTTP/2 off during the handshake.
     guard let terms = listener.pointee.http2 else { return closeClient(index, client, abortively: false) }
     client.pointee.session = HTTP2Session(.server, terms, owner: EventToken(index, client).rawValue, hub)
-    client.pointee.phase = .carrier
+    changePhase(of: client, by: .http2Began)
     client.pointee.idleSince = tick
     StreamSocket.limitUnsent(client.pointee.stream.descriptor, to: Self.largestUnsentByteCount)
     prepareForwarding(index, client)
@@ -74,7 +74,7 @@ extension Worker {
     }
     if ending != .none { noteDropped(client, ending) }
     endSession(client, ending)
-    client.pointee.phase = .closing
+    changePhase(of: client, by: .http2Ended)
     finishClosing(index, client)
   }
 

@@ -33,7 +33,7 @@ extension Worker {
     streamCount += 1
     let index = clients.take()
     let client = clients[index]
-    client.pointee.isOpen = true
+    changePhase(of: client, by: .opened)
     client.pointee.carrier = carrierIndex
     client.pointee.idleSince = tick
     client.pointee.listener = carrier.pointee.listener
@@ -67,17 +67,19 @@ extension Worker {
     cutReservedHeaders(client, &head)
   }
 
-  /// False: the stream has been ended instead.
+  /// Takes a response that a stream cannot carry, and ends the stream.
   @inline(never)
-  mutating func streamTakesAnswer(_ index: ClientIndex, _ client: Client, _ upstream: Upstream, _ head: ResponseHead)
-    -> Bool
+  mutating func prepareStreamResponse(
+    _ index: ClientIndex, _ client: Client, _ upstream: Upstream, _ head: ResponseHead
+  )
+    -> Handling
   {
     if isSigningIn(client, head) {
       // The next step needs a connection of its own, and clients fall back to one at this code.
       client.pointee.stream.http2?.resetLater(.needsHTTP1)
       client.pointee.exchange.notes.ending = .sentBack
       closeClient(index, client, abortively: true)
-      return false
+      return .taken
     }
     if client.pointee.exchange.isCall, let source = upstream.pointee.stream.http2 {
       client.pointee.stream.http2?.keepFraming(of: source)
@@ -85,7 +87,7 @@ extension Worker {
     if serverWantsClose(upstream, head), let carrier = carrier(of: client) {
       beginFarewell(client.pointee.carrier, carrier)
     }
-    return true
+    return .declined
   }
 
   /// A call has lost its server. Clients take a reset for an internal error, and try again only after UNAVAILABLE.
@@ -110,7 +112,7 @@ extension Worker {
       stream.isSending || !client.pointee.stream.output.isEmpty
     else { return closeClient(index, client, abortively: false) }
     if client.pointee.phase == .closing { return }
-    client.pointee.phase = .closing
+    changePhase(of: client, by: .closingBegan)
     stream.dropInput()
     client.pointee.stream.noteUndelivered()
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)

@@ -28,10 +28,10 @@ extension Worker {
       return found
     }
     let upstream = upstreams[place]
-    upstream.pointee.isOpen = true
+    changePhase(of: upstream, by: .opened)
     upstream.pointee.server = server
     upstream.pointee.client = index
-    upstream.pointee.phase = session.hasSettings ? .head : .connecting
+    if session.hasSettings { changePhase(of: upstream, by: .connected) }
     upstream.pointee.isReused = session.hasSettings
     // A stream carries one exchange.
     upstream.pointee.isOutdated = true
@@ -61,7 +61,7 @@ extension Worker {
     if mayReuse { index = name == nil ? idleHeads[server] : findIdle(server, named: name) }
     if index.exists {
       unlinkIdle(index, upstreams[index])
-      upstreams[index].pointee.phase = .carrier
+      changePhase(of: upstreams[index], by: .http2Resumed)
     } else {
       let opened = openServer(server, for: clients[owner])
       guard case .upstream(let new) = opened else { return opened }
@@ -178,17 +178,17 @@ extension Worker {
 
   // MARK: Failed streams
 
-  /// False leaves the failure to the rules for connections.
+  /// A declined failure is left to the rules for connections.
   @inline(never)
-  mutating func tookStreamFailure(
+  mutating func takeStreamFailure(
     _ index: UpstreamIndex, _ upstream: Upstream, _ stream: HTTP2Stream, _ failure: ServerFailure
-  ) -> Bool {
+  ) -> Handling {
     // The whole connection may hang.
     if failure == .timedOut || failure == .connect { retireCarrier(of: stream) }
     if stream.cause == .overLimit { upstream.pointee.isExcused = true }
-    guard failure == .closed else { return false }
+    guard failure == .closed else { return .declined }
     switch stream.cause {
-    case .connectionLost: return false
+    case .connectionLost: return .declined
     case .malformed, .overLimit, nil: serverFailed(index, upstream, .malformed)
     case .refused:
       retireCarrier(of: stream)
@@ -205,7 +205,7 @@ extension Worker {
         answer(place, client, status: 502, "the server reset the request's stream")
       }
     }
-    return true
+    return .taken
   }
 
   private func retireCarrier(of stream: HTTP2Stream) {
@@ -217,7 +217,7 @@ extension Worker {
     client.pointee.exchange.notes.ending = .serverReset
     if client.pointee.exchange.headIsSent { return cutOff(place, client) }
     releaseServer(index, upstream, reuse: false, abortively: true)
-    if retried(place, client, server, after: .streamRefused) { return }
+    if retry(place, client, server, after: .streamRefused) == .taken { return }
     noteFailure(client, of: server, .unavailable, isClients: client.pointee.exchange.isPastHolding)
     // Only the client still has the whole body, and this code tells it that sending it again is safe.
     if client.pointee.exchange.isPastHolding, !client.pointee.exchange.answerHasBegun,

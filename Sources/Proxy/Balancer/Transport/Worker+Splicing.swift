@@ -73,7 +73,7 @@ extension Worker {
     case .receiverFailed(let taken):
       // The rest is dropped, and has to be told from what comes behind it.
       noteSpliced(index, client, taken)
-      return serverRefusesBody(index, client, server) ? .goOn : .stop
+      return serverRefusesBody(index, client, server) == .goesOn ? .goOn : .stop
     }
   }
 

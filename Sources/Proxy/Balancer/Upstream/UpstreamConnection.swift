@@ -3,23 +3,6 @@
 internal import HTTP1
 internal import HTTP2
 
-enum UpstreamPhase: UInt8 {
-  case connecting
-  /// In the pool of idle connections.
-  case idle
-  /// Idle, and of use to one client only: Worker+Pinned.swift.
-  case pinned
-  /// An answer's head is awaited.
-  case head
-  /// An answer's body is being read.
-  case body
-  /// The answer is whole, its request is not yet.
-  case answered
-  case tunnel
-  /// It speaks HTTP/2, and carries streams of one client. Each of those has a place of its own.
-  case carrier
-}
-
 struct UpstreamConnection: SlabItem {
   var generation: UInt32 = 0
   var nextFree: Int32 = -1
@@ -27,8 +10,8 @@ struct UpstreamConnection: SlabItem {
   var client = ClientIndex.nobody
   /// Slot of the server.
   var server = ServerSlot.nobody
-  var phase = UpstreamPhase.connecting
-  var isOpen = false
+  private(set) var phase: UpstreamPhase = .closed
+  var isOpen: Bool { phase != .closed }
   /// A client has signed in on it, or begun to: nobody else gets it.
   var isPinned = false
   /// It has carried an answer before this one.
@@ -54,4 +37,12 @@ struct UpstreamConnection: SlabItem {
   var session: HTTP2Session?
 
   init() {}
+
+  /// Returns false for an illegal event, which leaves a free place blank. Call it through `Worker.changePhase`.
+  @inline(__always)
+  mutating func handle(_ event: UpstreamPhase.Event) -> Bool {
+    let (target, isLegal) = phase.transition(event)
+    if isLegal || isOpen { phase = target }
+    return isLegal
+  }
 }

@@ -47,7 +47,7 @@ extension Worker {
 
   mutating func upstreamIsOpen(_ index: UpstreamIndex, _ upstream: Upstream) {
     if upstream.pointee.session != nil {
-      upstream.pointee.phase = .carrier
+      changePhase(of: upstream, by: .http2Connected)
       return carrierIsReady(index, upstream, .write)
     }
     let client = upstream.pointee.client
@@ -55,12 +55,12 @@ extension Worker {
     // A stream opens once the server's settings have arrived.
     if upstream.pointee.stream.http2 != nil && !upstream.pointee.isReused { noteNameServed(by: upstream) }
     if clients[client].pointee.phase == .tunnel {
-      upstream.pointee.phase = .tunnel
+      changePhase(of: upstream, by: .tunnelConnected)
       StreamSocket.keepUrgentData(upstream.pointee.stream.descriptor)
       tunnelIsConnected(client, clients[client])
       return
     }
-    upstream.pointee.phase = .head
+    changePhase(of: upstream, by: .connected)
     // The time to connect is over; now the client's for its body, or the server's for its answer.
     if clients[client].pointee.phase == .body {
       awaitBody(client, clients[client])

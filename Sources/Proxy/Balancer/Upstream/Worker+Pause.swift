@@ -4,10 +4,10 @@
 internal import Balancing
 
 extension Worker {
-  /// Returns false, with nothing changed, if the request is no longer held.
+  /// Declines if the request is no longer held.
   @inline(never)
-  mutating func pause(_ index: ClientIndex, _ client: Client, before server: ServerSlot) -> Bool {
-    if client.pointee.phase != .tunnel && client.pointee.exchange.request.isEmpty { return false }
+  mutating func pause(_ index: ClientIndex, _ client: Client, before server: ServerSlot) -> Handling {
+    if client.pointee.phase != .tunnel && client.pointee.exchange.request.isEmpty { return .declined }
     let pool = client.pointee.exchange.pool
     // An attempt that timed out has waited already.
     let span = client.pointee.exchange.notes.ending == .connectLate ? 1 : snapshot.pools[pool].terms.retryPause
@@ -16,7 +16,7 @@ extension Worker {
     client.pointee.exchange.tried = TriedServers()
     client.pointee.exchange.bodyIsDropped = false
     timers.set(index, tick &+ span)
-    return true
+    return .taken
   }
 
   /// The client goes to its server again, or to another if checks, an operator or a reload have taken that one out.

@@ -22,7 +22,7 @@ extension Worker {
     dropPinned(client)
     client.pointee.upstream = .nobody
     client.pointee.pinned = index
-    upstream.pointee.phase = .pinned
+    changePhase(of: upstream, by: .pinned)
     upstream.pointee.isReused = true
     timers.set(serverTimer(index), tick &+ snapshot.pools[snapshot.servers[server].pool].idle)
     giveBack(server)
@@ -58,7 +58,7 @@ extension Worker {
       return .nobody
     }
     client.pointee.pinned = .nobody
-    upstream.pointee.phase = .head
+    changePhase(of: upstream, by: .unpinned)
     timers.cancel(serverTimer(index))
     return index
   }

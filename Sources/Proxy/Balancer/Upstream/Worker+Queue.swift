@@ -267,7 +267,6 @@ extension Worker {
     if cause == .cookieFull || (cause == .allFull && !wasForCookie) { return false }
     leaveForAnother(client)
     if cause == .noneUp || cause == .noneLeft { (server, cause) = chooseWithStandIns(client) }
-    let generation = client.pointee.generation
     if cause.isFull {
       // Another server than the one that it waited for, or a pool that stands in.
       if cause != .cookieFull { client.pointee.exchange.cookieServer = .unknown }
@@ -275,7 +274,7 @@ extension Worker {
     } else {
       leadOn(index, client, server, cause)
     }
-    if client.pointee.generation == generation && client.pointee.waitingPlace == .nowhere {
+    if client.pointee.isOpen && client.pointee.waitingPlace == .nowhere {
       client.pointee.waitingSince = 0
     }
     return true
@@ -286,7 +285,7 @@ extension Worker {
     if client.pointee.phase == .tunnel {
       if !server.exists { refuseTunnel(index, client) } else { openTunnel(index, client, to: server) }
     } else if !server.exists {
-      if !cause.isNoneUp || !sorryForHeld(index, client) { noServer(index, client, cause) }
+      if !cause.isNoneUp || sorryForHeld(index, client) == .declined { noServer(index, client, cause) }
     } else {
       let pool = client.pointee.exchange.pool
       client.pointee.exchange.setsCookie = snapshot.pools[pool].cookieName != nil && !cause.isCookie

@@ -107,7 +107,7 @@ extension Worker {
     }
     session?.wire = wire
     upstreams[found].pointee.stream.tls = session
-    upstreams[found].pointee.phase = .head
+    changePhase(of: upstreams[found], by: .connected)
     upstreams[found].pointee.isReused = true
     return found
   }
@@ -159,9 +159,8 @@ extension Worker {
       return .exhausted
     }
     let upstream = upstreams[index]
-    upstream.pointee.isOpen = true
+    changePhase(of: upstream, by: .opened)
     upstream.pointee.server = server
-    upstream.pointee.phase = .connecting
     upstream.pointee.stream.descriptor = raw
     let token = EventToken(index, upstream)
     do {
@@ -202,6 +201,7 @@ extension Worker {
       if isOver || readiness.isReadable { upstream.pointee.stream.mayRead = true }
       relay(client, clients[client])
       return
+    case .closed: return
     case .head, .body, .answered: break
     }
     if isOver || readiness.isReadable { upstream.pointee.stream.mayRead = true }
@@ -275,7 +275,7 @@ extension Worker {
     let server = upstream.pointee.server
     let head = idleHeads[server]
     counters.servers[server].idle.increase()
-    upstream.pointee.phase = .idle
+    changePhase(of: upstream, by: .pooled)
     upstream.pointee.isReused = true
     upstream.pointee.idleSince = tick
     upstream.pointee.previousIdle = .nobody
@@ -296,7 +296,7 @@ extension Worker {
     }
     if next.exists { upstreams[next].pointee.previousIdle = previous }
     counters.servers[upstream.pointee.server].idle.decrease()
-    upstream.pointee.phase = .head
+    changePhase(of: upstream, by: .leftPool)
     timers.cancel(serverTimer(index))
   }
 

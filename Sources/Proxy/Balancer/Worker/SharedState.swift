@@ -183,6 +183,8 @@ struct SharedState: @unchecked Sendable {
   let ejectedSides: UnsafeMutablePointer<Atomic<UInt64>> = ZeroPages.allocate(SnapshotMaker.routeCapacity)
   /// By pool: most of its clients meet errors.
   let outages: UnsafeMutablePointer<Atomic<Bool>> = ZeroPages.allocate(SnapshotMaker.poolCapacity)
+  /// See Worker+Phases.swift.
+  let illegalEvents: UnsafeMutablePointer<Atomic<UInt64>> = ZeroPages.allocate(1)
   let idle: SharedIdle
   let vault: TLSVault
   /// By worker; each is used by its worker alone.
@@ -302,6 +304,7 @@ enum WorkerReport: Sendable {
   case filterRefused([IPAddress], SystemError)
   /// A burst is over, and its blocks have gone back to the allocator.
   case freedMemory
+  case illegalEvent(String)
   case ended
   case failed(String)
 }

@@ -89,7 +89,7 @@ extension Worker {
         switch upstreams[index].pointee.phase {
         case .idle: dropIdle(index, upstreams[index])
         case .pinned: pinnedIsOver(upstreams[index])
-        case .connecting, .head, .body, .answered, .tunnel, .carrier: break
+        case .closed, .connecting, .head, .body, .answered, .tunnel, .carrier: break
         }
       }
     }
@@ -97,12 +97,12 @@ extension Worker {
 
   @inline(never)
   private mutating func clientIsLate(_ index: ClientIndex, _ client: Client) {
-    guard client.pointee.isOpen else { return }
     if client.pointee.waitingPlace != .nowhere {
       waitedTooLong(index, client)
       return
     }
     switch client.pointee.phase {
+    case .closed: break
     case .carrier: carrierIsLate(index, client)
     case .head where client.pointee.stream.http2?.hasHead == false:
       // No other frame can come before the end of a header block.

@@ -244,7 +244,7 @@ extension Worker {
       if snapshot.listeners[listener].isRetired { use.listeners.insert(listener) }
       switch client.pointee.phase {
       case .body, .waiting, .tunnel: use.pools.insert(client.pointee.exchange.pool.offset)
-      case .head, .file, .closing, .lingering, .proxyHeader, .hello, .handshake, .carrier: break
+      case .closed, .head, .file, .closing, .lingering, .proxyHeader, .hello, .handshake, .carrier: break
       }
     }
     for index in upstreams.indices where upstreams[index].pointee.isOpen {

@@ -139,6 +139,9 @@ struct Worker: ~Copyable {
 
   /// Streams with more to read whose turn was over; gone on with after the batch.
   var deferred: [EventToken] = []
+  /// Connections that have had an illegal event in the present step.
+  var broken: [EventToken] = []
+  var nextIllegalEventLog: Tick = 0
   /// Clients that were accepted with a whole request in this tick or the last one with any, and in the one before: not
   /// registered for events, as most short connections are over before they need one.
   var unwatched: [EventToken] = []
@@ -233,38 +236,43 @@ struct Worker: ~Copyable {
 
   /// Runs until a stop is complete.
   mutating func run() {
-    while true {
-      let count = poller.wait(timeout: waitingTime())
-      counters.turns.pointee.increase()
+    repeat { runPass(timeout: waitingTime()) } while !isStopped()
+  }
+
+  /// Handles one batch of events, and all work that is due after it.
+  @inline(__always)  // the loop has no other caller
+  mutating func runPass(timeout: TimeSpan?) {
+    let count = poller.wait(timeout: timeout)
+    counters.turns.pointee.increase()
+    progress.advance()
+    readClock()
+    if !writerLeases.isEmpty { endExpiredWriterLeases() }
+    if count > 1 { dropSpoiledConnections(count) }
+    if count >= Self.smallestBatchReadAhead { readAhead(count) }
+    var position = 0
+    while position < count {
+      let event = poller.event(position)
+      let readiness = wasReadAhead[position] ? event.readiness.subtracting(.read) : event.readiness
+      wasReadAhead[position] = false
+      position &+= 1
       progress.advance()
-      readClock()
-      if !writerLeases.isEmpty { endExpiredWriterLeases() }
-      if count > 1 { dropSpoiledConnections(count) }
-      if count >= Self.smallestBatchReadAhead { readAhead(count) }
-      var position = 0
-      while position < count {
-        let event = poller.event(position)
-        let readiness = wasReadAhead[position] ? event.readiness.subtracting(.read) : event.readiness
-        wasReadAhead[position] = false
-        position &+= 1
-        progress.advance()
-        dispatch(EventToken(rawValue: event.token), readiness)
-      }
-      goOnWithDeferred()
-      if handshakesWait { advanceHandshakes(eventCount: count) }
-      expireDeadlines()
-      if hasUnwatched { watchLate() }
-      if tick >= nextRamp { advanceRamps() }
-      if waitingCount > 0 && tick >= nextQueueLook { lookAtQueues() }
-      if !dueQueues.isEmpty { serveDueQueues() }
-      if !handover.jobs.isEmpty { advanceHandover() }
-      if streamByteCount > 0 || hub.hasWork { serveSessions() }
-      if tick >= memoryWatch.nextSample {
-        watchMemory()
-        shedSlowBodies()
-      }
-      if isStopped() { return }
+      dispatch(EventToken(rawValue: event.token), readiness)
+      if !broken.isEmpty { resetBroken() }
     }
+    goOnWithDeferred()
+    if handshakesWait { advanceHandshakes(eventCount: count) }
+    expireDeadlines()
+    if hasUnwatched { watchLate() }
+    if tick >= nextRamp { advanceRamps() }
+    if waitingCount > 0 && tick >= nextQueueLook { lookAtQueues() }
+    if !dueQueues.isEmpty { serveDueQueues() }
+    if !handover.jobs.isEmpty { advanceHandover() }
+    if streamByteCount > 0 || hub.hasWork { serveSessions() }
+    if tick >= memoryWatch.nextSample {
+      watchMemory()
+      shedSlowBodies()
+    }
+    if !broken.isEmpty { resetBroken() }
   }
 
   mutating func readClock() {
