@@ -4,7 +4,6 @@ import yaml
 
 from guides.clients import no_request_fails, status_of
 from guides.guide import FILE, configure, shell
-from guides.page import PageError
 from guides.world import copy, settle, write_secret
 from lab import wait_until
 
@@ -24,16 +23,6 @@ def test_the_guide_for_keys(world, guide):
 
     def accepts(token):
         return status_of(client, "-k", "--oauth2-bearer", token, "https://192.0.2.13:7780/v1/status") == 200
-
-    def reloads(member):
-        """Only the refusal that the guide names is a reason to try again."""
-        try:
-            guide.run("afloat reload", member)
-        except PageError as error:
-            if "not accept the new key" not in str(error):
-                raise
-            return False
-        return True
 
     with no_request_fails(client):
         old = n1.path("/etc/afloat/cluster.key").read_text()
@@ -71,5 +60,5 @@ def test_the_guide_for_keys(world, guide):
         wait_until(lambda: "web-1" not in guide.run("--state old_key", n1), 60, "the server's new key", every=0.5)
         for member in members:
             guide.set("key: file:new.key", member, under="cluster")
-            wait_until(lambda one=member: reloads(one), 5, f"the new key alone on {member.name}", every=0.3)
+            guide.run("afloat reload", member)
         settle(*members, server)

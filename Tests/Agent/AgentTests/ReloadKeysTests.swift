@@ -76,6 +76,23 @@ import Agent
     #expect(obstacle(new, [old]) == nil, "its word is older than its heartbeats")
   }
 
+  @Test func `a waiting reload accepts a member's report, but not its silence`() {
+    let (old, new) = (Self.old, Self.new)
+    var evidence: ReloadKeys.Evidence = ReloadKeys.Evidence()
+    func isRefused(after state: MemberStatus.State, _ theirs: [[UInt8]]?) -> Bool {
+      evidence.add(
+        members: [member(0), member(1, state, hasOurKey: false)],
+        accepted: theirs.map { [names[1]: ReloadKeys.names(of: $0)] } ?? [:])
+      return ReloadKeys.obstacle(
+        from: configuration([old, new]), to: configuration([new]), members: evidence.members,
+        accepted: evidence.accepted) != nil
+    }
+    #expect(isRefused(after: .alive, [old]))
+    #expect(isRefused(after: .alive, nil))
+    #expect(isRefused(after: .dead, nil))
+    #expect(!isRefused(after: .alive, [new, old]))
+  }
+
   @Test func `a wrong key is mended, and a node that hears nobody may have any`() {
     let (old, new) = (Self.old, Self.new)
     let strange = RefusedMember(.otherKey, lasting: .seconds(9))

@@ -100,9 +100,8 @@ def test_an_old_key_that_others_have_dropped_is_refused_by_a_reload(cluster):
     both = "[file:new.key, file:cluster.key]"
     first, *others = cluster.agents
     assert [reload(agent, both).returncode for agent in cluster.agents] == [0, 0, 0]
+    assert [reload(agent, "file:new.key").returncode for agent in others] == [0, 0], "each waits for the last member's report"
     calm(cluster.agents)
-    for agent in others:  # as soon as it has heard all of them sign with the new one
-        wait_until(lambda agent=agent: reload(agent, "file:new.key").returncode == 0, 10, f"the new key alone on {agent.name}")
     # They tell their keys every second.
     words = "n2 and n3 do not accept the new key"
     first.write(cluster.configuration(keys="file:cluster.key"))

@@ -1,12 +1,57 @@
 // Other keys for the running agent: refused where members that are heard would not accept them any more, since that splits the
 // cluster. Keys are exchanged by way of both.
 
+internal import APIModel
 internal import AgentKit
 package import Control
 internal import Cryptography
+internal import Kernel
 package import Primitives
 
 package enum ReloadKeys {
+  /// The members' keys as known while a reload waits for them. Silence is no consent, so a member that becomes
+  /// unreachable meanwhile keeps its last state.
+  package struct Evidence {
+    package private(set) var members: [MemberStatus] = []
+    package private(set) var accepted: [NodeName: [UInt32]] = [:]
+
+    package init() {}
+
+    package mutating func add(members latest: [MemberStatus], accepted reported: [NodeName: [UInt32]]) {
+      accepted.merge(reported) { $1 }
+      for member in latest {
+        if let index: Int = members.firstIndex(where: { $0.name == member.name }) {
+          if member.state != .dead || member.refused != nil { members[index] = member }
+        } else {
+          members.append(member)
+        }
+      }
+    }
+  }
+
+  /// Members report their keys at least once a second. After this time, a key that one of them lacks is refused.
+  private static let longestReportDelay: TimeSpan = .seconds(2)
+
+  /// Refuses keys that would isolate this node. A member that has just reloaded accepts them, but may not have said so yet.
+  static func awaitAcceptance(
+    from plan: SupervisorPlan, to next: SupervisorPlan, _ supervisor: Supervisor, _ cluster: Cluster?
+  ) async throws {
+    guard let before = plan.elector, let after = next.elector else { return }
+    let deadline: Instant = Clock.monotonic + before.heartbeat + longestReportDelay
+    var evidence: Evidence = Evidence()
+    while true {
+      evidence.add(
+        members: supervisor.view.elector?.members ?? [],
+        accepted: cluster?.freshReports.compactMapValues(\.keyIDs) ?? [:])
+      guard
+        let cause: String = obstacle(from: before, to: after, members: evidence.members, accepted: evidence.accepted)
+      else { return }
+      guard Clock.monotonic < deadline, (try? await Task.sleep(for: .milliseconds(50))) != nil else {
+        throw Refusal(.conflict, cause)
+      }
+    }
+  }
+
   /// As heartbeats call them.
   package static func names(of keys: [[UInt8]]) -> [UInt32] {
     keys.map { HeartbeatAuthenticator(clusterKeys: [$0]).signingKeyID }

@@ -142,6 +142,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
 
   private func take(_ file: FileContents, _ terms: ReloadTerms) async throws -> ReloadOutcome {
     var (reload, restart) = try read(file, others: terms.files)
+    try await ReloadKeys.awaitAcceptance(from: plan, to: reload.plan, supervisor, cluster)
     reload.isCheck = terms.mode == .check || restart != nil
     let risks = restart == nil ? try await compare(&reload) : []
     if let judge = terms.judge {
@@ -197,13 +198,6 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
       try checkInterfaces(next)
       let obstacles = ReloadObstacles.between(
         plan, &next, threadsChange: loaded.configuration.balancer.threads != board.configuration.balancer.threads)
-      let accepted = cluster?.freshReports.compactMapValues(\.keyIDs) ?? [:]
-      if let before = plan.elector, let after = next.elector,
-        let obstacle = ReloadKeys.obstacle(
-          from: before, to: after, members: supervisor.view.elector?.members ?? [], accepted: accepted)
-      {
-        throw Refusal(.conflict, obstacle)
-      }
       var configuration = next.noted(in: loaded.configuration)
       configuration.pools = filled(configuration.pools, next.elector)
       if configuration.hasListeners { next.balancer?.pools = configuration.pools }
