@@ -10,10 +10,13 @@ import Testing
     var tracker: MoveTracker = MoveTracker(node: NodeName("n3")!)
     var now: Instant = Instant(nanoseconds: 1_000_000_000)
 
+    var vip: VIPStatus = VIPStatus(
+      name: "web", holder: nil, role: .idle, sinceUnixNanoseconds: 0, cause: "", ineligible: nil)
+
+    var shown: String { tracker.cause(of: vip) }
+
     mutating func sees(_ holder: String?, _ cause: String = "seen") -> [MoveTracker.Effect] {
-      let vip: VIPStatus = VIPStatus(
-        name: "web", holder: holder.flatMap { NodeName($0) }, role: .idle, sinceUnixNanoseconds: 0, cause: cause,
-        ineligible: nil)
+      (vip.holder, vip.cause) = (holder.flatMap { NodeName($0) }, cause)
       return tracker.observe([vip], now: now)
     }
 
@@ -42,6 +45,30 @@ import Testing
     #expect(member.sees("n1", "n2 left") == moved("from n1 to n2: n1 left"))
     member.now = member.now + MoveTracker.timeout
     #expect(member.tracker.observe(nil, now: member.now) == moved("from n2 to n1: n2 left"))
+  }
+
+  @Test func `the status shows the holder's own cause, and never that of its earlier gain`() {
+    var member: Member = Member()
+    _ = member.hears("n1", "failback") + member.sees("n1") + member.hears("n4", "split brain")
+    #expect(member.shown == "failback")
+    _ = member.sees("n2") + member.hears("n2", "n1 left")
+    #expect(member.shown == "n1 left")
+    member.now = member.now + MoveTracker.timeout
+    _ = member.sees("n1")
+    #expect(member.shown == "seen")
+    _ = member.hears("n1", "n2 left")
+    #expect(member.shown == "n2 left")
+    member.tracker.lose(NodeName("n1")!)
+    #expect(member.shown == "seen")
+  }
+
+  @Test func `the taker of a vacant VIP says why it was the one`() {
+    var member: Member = Member()
+    member.vip.wasVacant = true
+    _ = member.sees(nil, "nobody held it")
+    #expect(member.shown == "nobody held it")
+    let cause: String = "nobody held it, and n3 was first in line"
+    #expect(member.sees("n3", "nobody held it") == [.announce(vip: "web", cause: cause)] && member.shown == cause)
   }
 
   @Test func `the new holder announces its gain once, and logs no move`() {

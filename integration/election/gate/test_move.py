@@ -19,8 +19,13 @@ def test_move_to_each_node_in_turn(stage):
             assert probe.outage_after(moved) < 500
             assert watch.answerers(0.4) == {cluster[name].host.mac()}
             wait_until(lambda: all(agent.holder() == name for agent in cluster.agents), 10, "agreement")
-        causes = [one["cause"] for one in cluster["n1"].query("vips")]
-        assert all(causes), "the cause of the last change is said"
+    cluster["n3"].stop()
+    cluster["n3"].start()
+
+    def causes():
+        return {vip["cause"] for agent in cluster.agents for vip in agent.query("vips") or [{"cause": None}]}
+
+    wait_until(lambda: causes() == {"moved by an operator"}, 20, "the holder's cause, also on a member that has started since")
 
 
 def test_move_refuses_unknown_names_and_dead_nodes(stage):

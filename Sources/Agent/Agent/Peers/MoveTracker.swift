@@ -1,5 +1,5 @@
 // Finds the moves of VIPs in this member's own view of the election. Heartbeats carry no cause, so the new holder sends it, and
-// the event waits a moment for that message.
+// the event waits a moment for that message. The status shows the same cause.
 
 package import Control
 package import Primitives
@@ -36,15 +36,38 @@ package struct MoveTracker: Sendable {
   /// A move and its announcement wait this long for each other. An older release or a broken channel announces nothing.
   package static let timeout: TimeSpan = .seconds(1)
 
+  /// At this many causes from one member, those of VIPs that are not configured here are dropped.
+  private static let maximumCauseCount: Int = 512
+
   private let node: NodeName
+  /// The latest cause that each connected member has sent, by VIP. It may arrive before the elector's first report.
+  private var causes: [NodeName: [String: String]] = [:]
   /// By VIP of this member's configuration.
   private var tracks: [String: Track] = [:]
 
   package init(node: NodeName) { self.node = node }
 
   package mutating func hear(vip: String, from holder: NodeName, cause: String, now: Instant) -> [Effect] {
+    var known: [String: String] = causes.removeValue(forKey: holder) ?? [:]
+    if known.count >= Self.maximumCauseCount { known = known.filter { tracks[$0.key] != nil } }
+    known[vip] = cause
+    causes[holder] = known
     tracks[vip]?.announcement = Announcement(holder: holder, cause: cause, at: now)
     return finishMove(of: vip, now: now)
+  }
+
+  /// Without a channel, the member's next gain would go unheard. It sends its causes again when it connects.
+  package mutating func lose(_ member: NodeName) { causes[member] = nil }
+
+  /// Why the holder has the VIP: by its own account if that is known, and otherwise as this member's elector saw it.
+  package func cause(of vip: VIPStatus) -> String {
+    guard let holder: NodeName = vip.holder, vip.toldBy == nil else { return vip.cause }
+    if holder == node { return vip.wasVacant ? "\(vip.cause), and \(node) was first in line" : vip.cause }
+    // Until a move's announcement arrives, the kept cause is that of an earlier gain.
+    guard let track: Track = tracks[vip.name], track.holder == holder, track.waiting?.from == nil else {
+      return vip.cause
+    }
+    return causes[holder]?[vip.name] ?? vip.cause
   }
 
   /// `vips` is nil while the elector does not report.
@@ -68,7 +91,7 @@ package struct MoveTracker: Sendable {
       tracks[vip.name]?.holder = holder
       if holder != node { tracks[vip.name]?.waiting = Move(from: before.holder, to: holder, at: now, cause: vip.cause) }
     }
-    if vip.holder == node, !before.isHeldHere { effects.append(.announce(vip: vip.name, cause: vip.cause)) }
+    if vip.holder == node, !before.isHeldHere { effects.append(.announce(vip: vip.name, cause: cause(of: vip))) }
     return effects
   }
 

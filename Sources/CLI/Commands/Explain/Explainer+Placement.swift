@@ -14,9 +14,8 @@ extension Explainer {
       ? begin("vip", name, state: "disputed", "\(title) has several holders: \(list(vip.holders))")
       : begin(
         "vip", name, state: vip.holder == nil ? "vacant" : "held", "\(title) is held by \(vip.holder ?? "no member")")
-    let hint = vip.holder.flatMap { $0 == status.node ? nil : " (run `afloat explain` on \($0) for the cause)" } ?? ""
     result.why =
-      ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
+      ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)"]
       + result.conditions.map(\.text)
       + status.conditions.filter { $0.code == .gateWarning && vip.fence != "kernel-gate" }.map(\.text)
     (result.checks, result.placement) = (vip.checks, vip.placement)
