@@ -31,6 +31,10 @@ def test_a_drill_of_a_healthy_cluster_fails_no_request(stage):
         causes = {re.sub(r"^from n\d to n\d: ", "", one["cause"]) for one in agent.query("events") if "operator" in one["cause"]}
         assert causes == {"moved by an operator"}
     assert seen["requests"] > 500 and seen["failed"] == 0, seen
+    standby = next(agent for agent in cluster.agents if agent is not holder)
+    with standby.host.connect(cluster.vip, 80):
+        for agent in cluster.agents:
+            assert f"of programs on {standby.name} to that VIP" in agent.afloat("drill", "--check").stdout
     assert holder.afloat("drill", "nothing").returncode == holder.afloat("drill", "--watch", "2h").returncode == 2
 
 

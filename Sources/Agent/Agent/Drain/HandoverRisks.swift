@@ -68,8 +68,8 @@ struct HandoverRisks: AgentPart, ClusterReading {
         keeping.append(vip)
       }
     }
-    let losses: [String] = await OwnConnections.losses(of: keeping, at: next, cluster)
-    return risks + losses.map { Risk(.someConnectionsReset, $0) }
+    let losses: [String: String] = await OwnConnections.losses(of: keeping, at: next, cluster)
+    return risks + keeping.compactMap { losses[$0.name] }.map { Risk(.someConnectionsReset, $0) }
   }
 
   private func faults(of next: NodeName, for vip: VIPConfiguration) -> [Risk] {

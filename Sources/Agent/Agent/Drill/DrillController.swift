@@ -32,6 +32,7 @@ actor DrillController: AgentPart, ClusterReading {
         return try ChannelAnswer(encoding: await OwnConnections.counts(to: self.plan.cluster.vips)[name] ?? 0)
       case .countAllOwnConnections:
         return try ChannelAnswer(encoding: await OwnConnections.counts(to: self.plan.cluster.vips))
+      case .listForwardedVIPs: return try ChannelAnswer(encoding: await HolderSurvey.forwardedVIPs(self.plan))
       case .isDrilling: return try ChannelAnswer(encoding: await self.running != nil)
       }
     })
@@ -60,17 +61,27 @@ actor DrillController: AgentPart, ClusterReading {
       }
   }
 
+  /// Each member reads the kernel's tables once, however many VIPs there are.
   private func surveyedPlans() async -> [APIDrillPlan] {
     var all: [APIDrillPlan] = plans
-    for index in all.indices where all[index].cost == nil {
-      guard let vip: VIPConfiguration = electedVIPs.first(where: { $0.name == all[index].name }) else { continue }
-      if await HolderSurvey.ask(about: vip.name, cluster).hasForwarded {
-        all[index].cost = "the return of VIP \(vip.name) would reset its idle connections behind NAT or IPVS"
-      }
-      for standby in placement(of: vip).standbys where all[index].cost == nil {
-        all[index].cost = await OwnConnections.losses(of: [vip], at: standby, cluster).first
+    let free: Set<String> = Set(all.filter { $0.cost == nil }.map(\.name))
+    var held: [NodeName: [String]] = [:]
+    var awaited: [NodeName: [VIPConfiguration]] = [:]
+    for vip in electedVIPs where free.contains(vip.name) {
+      let placement: Placement = placement(of: vip)
+      if let holder: NodeName = placement.holder { held[holder, default: []].append(vip.name) }
+      for standby in placement.standbys { awaited[standby, default: []].append(vip) }
+    }
+    var costs: [String: String] = [:]
+    for (holder, names) in held {
+      for name in await HolderSurvey.forwardedVIPs(among: names, on: holder, cluster) {
+        costs[name] = "the return of VIP \(name) would reset its idle connections behind NAT or IPVS"
       }
     }
+    for (standby, vips) in awaited.sorted(by: { $0.key < $1.key }) {
+      costs.merge(await OwnConnections.losses(of: vips, at: standby, cluster)) { first, _ in first }
+    }
+    for index in all.indices where all[index].cost == nil { all[index].cost = costs[all[index].name] }
     return all
   }
 

@@ -14,6 +14,7 @@ struct DrillProbe: ClusterReading {
     /// Only release 0.3.0 sends or gets this.
     case countOwnConnections(String)
     case countAllOwnConnections
+    case listForwardedVIPs
     case isDrilling
   }
 

@@ -29,6 +29,32 @@ struct HolderSurvey: Codable, Sendable {
       as: Self.self) ?? HolderSurvey()
   }
 
+  /// Those of the holder's VIPs whose survey would have `hasForwarded`. Empty if the holder does not respond.
+  static func forwardedVIPs(among names: [String], on holder: NodeName, _ cluster: Cluster) async -> Set<String> {
+    var found: Set<String> = []
+    if holder == cluster.plan.node {
+      found = await forwardedVIPs(cluster.plan)
+    } else if cluster.peers.link.level(of: holder) >= .numbered {
+      let answer = await cluster.peers.request(DrillProbe.Command.listForwardedVIPs, of: holder, timeout: .seconds(3))
+      found = answer?.decoded(as: Set<String>.self) ?? []
+    } else {
+      for name in names where await ask(about: name, cluster).hasForwarded { found.insert(name) }
+    }
+    return found.intersection(names)
+  }
+
+  /// For all VIPs, from one reading of the kernel's tables.
+  static func forwardedVIPs(_ plan: ClusterPlan) async -> Set<String> {
+    let names: [IPAddress: String] = plan.cluster.vips.namesByAddress
+    return await withCheckedContinuation { done in
+      DispatchQueue.global().async {
+        let counts: [Endpoint: Int] =
+          ForwardedConnections.counts(addresses: names.mapValues { _ in ForwardedConnections.Scope() }) ?? [:]
+        done.resume(returning: Set(counts.keys.compactMap { names[$0.address] }))
+      }
+    }
+  }
+
   static func take(of name: String, _ plan: ClusterPlan) async -> HolderSurvey {
     guard let vip: VIPConfiguration = plan.cluster.vips.first(where: { $0.name == name }) else { return HolderSurvey() }
     let hasOwnPorts: Bool =

@@ -11,13 +11,13 @@ enum OwnConnections {
   /// Release 0.3.0 reads all its sockets for each VIP, so it is asked about this many at most.
   private static let maximumSingleCount: Int = 8
 
-  /// Empty if that member has none, or does not respond.
-  static func losses(of all: [VIPConfiguration], at member: NodeName, _ cluster: Cluster) async -> [String] {
+  /// The warning for each VIP, by name. Empty if that member has none, or does not respond.
+  static func losses(of all: [VIPConfiguration], at member: NodeName, _ cluster: Cluster) async -> [String: String] {
     let vips: [VIPConfiguration] = all.filter { !$0.standbysServe }
     let found: [String: Int] = vips.isEmpty ? [:] : await counts(to: vips, at: member, cluster)
-    return vips.compactMap { vip in
-      guard let count: Int = found[vip.name], count > 0 else { return nil }
-      return
+    return vips.reduce(into: [:]) { losses, vip in
+      guard let count: Int = found[vip.name], count > 0 else { return }
+      losses[vip.name] =
         "taking VIP \(vip.name) would reset \(DrainProgress.count(count, "connection")) of programs on \(member) to that VIP"
     }
   }
@@ -41,9 +41,7 @@ enum OwnConnections {
 
   /// By VIP, from one reading of the kernel's table. VIPs without such connections are left out.
   static func counts(to vips: [VIPConfiguration]) async -> [String: Int] {
-    let names: [IPAddress: String] = vips.reduce(into: [:]) { names, vip in
-      for prefix in vip.addresses { names[prefix.address] = vip.name }
-    }
+    let names: [IPAddress: String] = vips.namesByAddress
     return await withCheckedContinuation { done in
       DispatchQueue.global().async {
         var counts: [String: Int] = [:]
@@ -53,6 +51,14 @@ enum OwnConnections {
         }
         done.resume(returning: counts)
       }
+    }
+  }
+}
+
+extension [VIPConfiguration] {
+  var namesByAddress: [IPAddress: String] {
+    reduce(into: [:]) { names, vip in
+      for prefix in vip.addresses { names[prefix.address] = vip.name }
     }
   }
 }
