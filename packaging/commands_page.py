@@ -22,6 +22,13 @@ HEAD = """# Commands
 
 This page has the same text as `afloat help` and the manual pages, such as `man afloat-drain`.
 
+## Completion in the shell
+
+The packages install completions for bash, zsh and fish. `afloat --generate-completion-script bash` prints such a script.
+
+The Tab key also completes the names of nodes, VIPs, services, pools and servers. It asks only the local agent, at `--socket` or
+`AFLOAT_SOCKET` if you set one. It offers no names if you may not use that socket, or if the agent takes longer than a second.
+
 ## Exit statuses
 
 Unless its section says otherwise, a command exits with 0 on success, 1 on failure, and 2 for wrong usage."""

@@ -42,6 +42,7 @@ package struct AfloatCommand: ParsableCommand {
       return 0
     }
     do {
+      if let error: String = CommandSpelling.error(in: arguments) { throw CommandFailure(error, exitStatus: 2) }
       var command = try parseAsRoot(arguments)
       if let agent = command as? AgentCommand { return await runAgent(agent) }
       if let recover = command as? RecoverCommand {
@@ -76,7 +77,8 @@ package struct AfloatCommand: ParsableCommand {
       // Help and versions are "errors" of the parser as well; real ones are the caller's (2), not sysexits' 64.
       let isFine = exitCode(for: error).isSuccess
       if !isFine { show(APIError(error: message(for: error))) }
-      Terminal.write(fullMessage(for: error) + "\n", toError: !isFine)
+      // A completion without names is empty.
+      if case let text = fullMessage(for: error), !text.isEmpty { Terminal.write(text + "\n", toError: !isFine) }
       return isFine ? 0 : 2
     }
   }
@@ -92,9 +94,7 @@ struct ConnectionOptions: ParsableArguments {
   @Flag(help: "Print the response as JSON.")
   var json = false
 
-  func client(timeout: TimeSpan = .seconds(10)) -> AgentClient {
-    AgentClient(socket: socket ?? Terminal.environment("AFLOAT_SOCKET") ?? AgentClient.defaultSocket, timeout: timeout)
-  }
+  func client(timeout: TimeSpan = .seconds(10)) -> AgentClient { AgentClient(option: socket, timeout: timeout) }
 
   /// For what is printed on standard output.
   var views: Views { Views(style: .ofOutput, now: .now) }
@@ -109,6 +109,13 @@ struct ConnectionOptions: ParsableArguments {
   func line(_ bytes: [UInt8]) -> String {
     let text = String(decoding: bytes, as: UTF8.self)
     return text.hasSuffix("\n") ? text : text + "\n"
+  }
+}
+
+extension AgentClient {
+  /// `option` is the value of `--socket`.
+  init(option: String?, timeout: TimeSpan) {
+    self.init(socket: option ?? Terminal.environment("AFLOAT_SOCKET") ?? Self.defaultSocket, timeout: timeout)
   }
 }
 

@@ -24,7 +24,9 @@ struct DirectSetupCommand: ParsableCommand {
   @Option(help: ArgumentHelp("The configuration file.", valueName: "file"))
   var config: String = LocalNode.usualConfiguration
 
-  @Option(help: ArgumentHelp("Print the script for this pool's servers (default: for all pools).", valueName: "name"))
+  @Option(
+    help: ArgumentHelp("Print the script for this pool's servers (default: for all pools).", valueName: "name"),
+    completion: .names(.pools))
   var pool: String?
 
   private static let bootOrder =

@@ -20,7 +20,7 @@ struct DrainCommand: ParsableCommand {
       Example: afloat drain n1 --reason "new kernel" --deadline 5m
       """)
 
-  @Argument(help: "A member, or a server of the zone (default: this node).")
+  @Argument(help: "A member, or a server of the zone (default: this node).", completion: .names(.members, .zoneServers))
   var node: String?
 
   @Option(help: ArgumentHelp("The reason, shown to other operators.", valueName: "text"))
@@ -74,15 +74,17 @@ struct DrainCommand: ParsableCommand {
   func validate() throws { _ = (try request(), try queueTime()) }
 
   /// Repeats a refused request for up to `span`. A refusal that has an override goes by the present state, which may change.
+  /// `askedAt` is the start of the accepted request, so the drain's duration leaves out the time in the queue.
   static func ask(_ request: APIDrainRequest, _ connection: ConnectionOptions, within span: TimeSpan) throws
-    -> AgentClient.Answer<APIDrainAnswer>
+    -> (response: AgentClient.Answer<APIDrainAnswer>, askedAt: Instant)
   {
     let deadline = Clock.monotonic + span
     var told = ""
     while true {
-      do { return try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request) } catch let fault
-        as ClientFault
-      {
+      let askedAt: Instant = Clock.monotonic
+      do {
+        return (try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request), askedAt)
+      } catch let fault as ClientFault {
         // The agent may restart while this command waits.
         if case .unreachable = fault, !told.isEmpty, Clock.monotonic < deadline {
           Terminal.pause(.seconds(1))
@@ -104,7 +106,8 @@ struct DrainCommand: ParsableCommand {
 
   func run() throws {
     let response: AgentClient.Answer<APIDrainAnswer>
-    do { response = try Self.ask(try request(), connection, within: try queueTime()) } catch let failure
+    let askedAt: Instant
+    do { (response, askedAt) = try Self.ask(try request(), connection, within: try queueTime()) } catch let failure
       as CommandFailure where !connection.json
     {
       Terminal.write(connection.views.lines("afloat: \(failure)"), toError: true)
@@ -118,7 +121,7 @@ struct DrainCommand: ParsableCommand {
       for step in answer.steps { Terminal.write(connection.views.lines(step, indent: 2)) }
       return
     }
-    try Self.watch(answer, connection)
+    try Self.watch(answer, askedAt: askedAt, connection)
   }
 
   static func exitStatus(of fault: ClientFault) -> Int32 {
@@ -132,7 +135,8 @@ struct DrainCommand: ParsableCommand {
   /// Returns once the node is empty. `printsResult`: --json prints the drain at its end.
   /// `limit` bounds the wait for a drain that has another deadline than the caller asked for.
   static func watch(
-    _ answer: APIDrainAnswer, _ connection: ConnectionOptions, printsResult: Bool = true, limit: TimeSpan? = nil
+    _ answer: APIDrainAnswer, askedAt: Instant, _ connection: ConnectionOptions, printsResult: Bool = true,
+    limit: TimeSpan? = nil
   ) throws {
     Terminal.onInterrupt(
       say: "\nstopped watching; the drain continues (see `afloat status`)\n")
@@ -149,7 +153,7 @@ struct DrainCommand: ParsableCommand {
         let drains: [APIDrain] = try done ?? connection.client(timeout: .seconds(5)).get(Endpoints.drains)
         lastContact = Clock.monotonic
         let drain = drains.first { $0.node == answer.node }
-        let elapsed = (Clock.monotonic - started).nanoseconds / 1_000_000_000
+        let elapsed = (Clock.monotonic - askedAt).nanoseconds / 1_000_000_000
         let step = progress.update(drain, elapsedSeconds: elapsed)
         if !connection.json { Terminal.write(step.text) }
         if let exitStatus = step.exitStatus {

@@ -37,7 +37,11 @@ package struct DrainProgress {
       let error: String = drain.error.map { ", but \($0)" } ?? ""
       return (erase() + views.lines("\(node) is drained (\(time))\(ended(drain))\(error)"), drain.error == nil ? 0 : 1)
     case .deadlinePassed:
-      let head: String = views.lines("\(node) was not empty at the deadline (\(time))\(ended(drain)); remaining:")
+      // The deadline may be that of an earlier request, and may have passed before this command began.
+      let allowed: String =
+        drain.deadline.map { Words.span(seconds: ($0.unixNanoseconds &- drain.since.unixNanoseconds) / 1_000_000_000) }
+        ?? time
+      let head: String = views.lines("\(node) was not empty at the deadline (\(allowed))\(ended(drain)); remaining:")
       return (erase() + head + views.blockers(of: drain), 4)
     case .draining: break
     }

@@ -20,7 +20,9 @@ struct DrillCommand: ParsableCommand {
       Exit status: 0 every standby has served, 1 a member could not serve or nothing was drilled, 2 wrong usage.
       """)
 
-  @Argument(help: "The name of a virtual IP or a service (default: all that keep their connections).")
+  @Argument(
+    help: "The name of a virtual IP or a service (default: all that keep their connections).",
+    completion: .names(.vips, .services))
   var name: String?
 
   @Option(help: ArgumentHelp("How long each standby serves, from 1s to 60s (default: 5s).", valueName: "duration"))

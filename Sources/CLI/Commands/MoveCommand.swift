@@ -18,10 +18,12 @@ struct MoveCommand: ParsableCommand {
       Example: afloat move web n2
       """)
 
-  @Argument(help: "The name of the virtual IP or the service, or pool/NAME.")
+  @Argument(
+    help: "The name of the virtual IP or the service, or pool/NAME.", completion: .names(.vips, .services, .writerPools)
+  )
   var name: String
 
-  @Argument(help: "The new holder, leader or writer.")
+  @Argument(help: "The new holder, leader or writer.", completion: .names(.moveTargets))
   var node: String
 
   @Flag(

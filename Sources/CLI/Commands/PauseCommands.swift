@@ -14,7 +14,7 @@ struct PauseCommand: ParsableCommand {
       Example: afloat pause db
       """)
 
-  @Argument(help: "The service.")
+  @Argument(help: "The service.", completion: .names(.services))
   var service: String
 
   @OptionGroup var connection: ConnectionOptions
@@ -43,10 +43,10 @@ struct ResumeCommand: ParsableCommand {
       Example: afloat resume db --from n1
       """)
 
-  @Argument(help: "The service.")
+  @Argument(help: "The service.", completion: .names(.services))
   var service: String
 
-  @Option(help: ArgumentHelp("The node whose data is kept.", valueName: "node"))
+  @Option(help: ArgumentHelp("The node whose data is kept.", valueName: "node"), completion: .names(.members))
   var from: String?
 
   @Flag(help: "With --from: discard the writes that the chosen node does not have.")

@@ -18,7 +18,7 @@ struct RecoverCommand: ParsableCommand {
       Example: afloat recover n2 n3
       """)
 
-  @Argument(help: "The members whose disks are lost for good.")
+  @Argument(help: "The members whose disks are lost for good.", completion: .names(.members))
   var lost: [String] = []
 
   @Option(help: ArgumentHelp("The agent's state directory.", valueName: "directory"))

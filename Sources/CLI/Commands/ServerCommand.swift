@@ -22,7 +22,7 @@ struct ServerCommand: ParsableCommand {
       With --wait, the exit status is 4 if the time passes. The override then stays.
       """)
 
-  @Argument(help: ArgumentHelp("The server.", valueName: "pool/server"))
+  @Argument(help: ArgumentHelp("The server.", valueName: "pool/server"), completion: .names(.poolServers))
   var server: String
 
   @Argument(help: ArgumentHelp("drain, maint, ready or weight.", valueName: "state"))

@@ -22,13 +22,13 @@ struct ServiceCommand: ParsableCommand {
                 afloat service db reinit n3
       """)
 
-  @Argument(help: "The service.")
+  @Argument(help: "The service.", completion: .names(.services))
   var service: String
 
   @Argument(help: "The action.")
   var action: APIServiceCommand.Kind
 
-  @Argument(help: "The member to act on; required for reinit.")
+  @Argument(help: "The member to act on; required for reinit.", completion: .names(.members))
   var node: String?
 
   @OptionGroup var connection: ConnectionOptions

@@ -9,7 +9,7 @@ struct ServicesCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "services", abstract: "Show the stateful services: leader, replicas, and the reason for each role.")
 
-  @Argument(help: "Only this service.")
+  @Argument(help: "Only this service.", completion: .names(.services))
   var name: String?
 
   @OptionGroup var connection: ConnectionOptions

@@ -21,7 +21,7 @@ struct SwitchCommand: ParsableCommand {
   @Argument(help: "The route.")
   var route: String
 
-  @Argument(help: "The pool.")
+  @Argument(help: "The pool.", completion: .names(.pools))
   var pool: String?
 
   @Option(

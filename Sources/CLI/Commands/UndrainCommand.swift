@@ -11,7 +11,7 @@ struct UndrainCommand: ParsableCommand {
     commandName: "undrain", abstract: "Put a drained node back into service.",
     discussion: "Virtual IPs stay where they are unless --rebalance is given. Example: afloat undrain n1")
 
-  @Argument(help: "A member, or a server of the zone (default: this node).")
+  @Argument(help: "A member, or a server of the zone (default: this node).", completion: .names(.members, .zoneServers))
   var node: String?
 
   @Flag(help: "Move the virtual IPs that prefer this node back to it. Exit status 1 if any of them does not move.")

@@ -296,6 +296,13 @@ import Testing
         + "  server app/n2 on n1: 3 connections\n  VIP web on n2: no successor is eligible\n")
   }
 
+  @Test func `a deadline that passed before the command began is shown with its own length`() {
+    var progress: DrainProgress = DrainProgress(node: "n2", isTerminal: false, views: Self.plain)
+    var late: APIDrain = Self.drain
+    late.phase = .deadlinePassed
+    #expect(progress.update(late, elapsedSeconds: 0).text.hasPrefix("n2 was not empty at the deadline (10 m);"))
+  }
+
   @Test("no line of a drain exceeds the terminal, and none names a node twice") func drainOnNarrowTerminal() {
     var drain = Self.drain
     drain.blocking = [

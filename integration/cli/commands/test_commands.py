@@ -3,10 +3,14 @@
 import json
 import os
 import re
+import socket
 import subprocess
+import threading
+import time
 
 import pytest
 
+from lab import executables
 from lab.agent import PLAIN_QUERIES
 
 GOOD = """cluster:
@@ -107,6 +111,52 @@ def test_commands_without_an_agent_say_so(afloat, tmp_path):
     assert "none.sock" in done.stdout + done.stderr
 
 
+def test_a_misspelt_command_gets_a_suggestion(afloat):
+    done = afloat("config", "rolback")
+    assert (done.returncode, done.stdout) == (2, "")
+    assert done.stderr == 'afloat: there is no command "rolback" (did you mean "afloat config rollback"?)\n'
+
+
+def completions(line, path):
+    """What bash offers at the end of `line`, with `path` in AFLOAT_SOCKET."""
+    script = """source <(afloat --generate-completion-script bash)
+        COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)) COMP_LINE="$*"; COMP_POINT=${#COMP_LINE}
+        _afloat afloat "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[*]}" """
+    environment = dict(os.environ, PATH=f"{executables()}:{os.environ['PATH']}", AFLOAT_SOCKET=str(path))
+    done = subprocess.run(["bash", "-c", script, "-", "afloat", *line.split(" ")], env=environment, capture_output=True, text=True,
+                          timeout=60, check=False)
+    assert done.stderr == ""
+    return done.stdout.split()
+
+
+def test_a_completion_is_empty_without_an_agent_and_with_a_hung_one(afloat, tmp_path):
+    with socket.socket(socket.AF_UNIX) as hung:
+        hung.bind(str(tmp_path / "hung"))
+        hung.listen()
+        for name in ("absent", "hung"):
+            done = afloat("---completion", "drain", "--", "positional@0", "4", "0", "afloat", "drain", "--socket", str(tmp_path / name), "")
+            assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+
+
+def test_the_time_of_a_drain_includes_a_slow_request(afloat, tmp_path):
+    drain = {"node": "n1", "phase": "drained", "by": "root", "reason": "", "since": "2027-01-01T00:00:00.000Z", "deadline": None,
+             "until_reboot": False, "blocking": []}
+    body = json.dumps({"node": "n1", "recorded": True, "steps": [], "drain": drain})
+
+    def respond(listener):
+        with listener.accept()[0] as client:
+            client.recv(65536)
+            time.sleep(1.1)
+            client.sendall(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(str(tmp_path / "slow"))
+        listener.listen()
+        threading.Thread(target=respond, args=[listener], daemon=True).start()
+        done = afloat("drain", "--socket", str(tmp_path / "slow"))
+    assert re.fullmatch(r"n1 is drained \([1-9]\d* s\)\n", done.stdout), done
+
+
 def test_status_and_its_parts(stage):
     cluster = stage.cluster(backends=2)
     agent = cluster.agents[0]
@@ -127,6 +177,11 @@ def test_status_and_its_parts(stage):
     for command in ("members", "vips", "pools"):
         plain = agent.afloat(command)
         assert plain.returncode == 0 and plain.stdout.strip()
+    pool = status["pools"][0]["name"]
+    for line, path, names in (
+            ("drain ", agent.socket, "n1 n2 n3"), ("move w", agent.socket, "web"), ("move web n", agent.socket, "n1 n2 n3"),
+            ("explain server ", agent.socket, f"{pool}/b1 {pool}/b2"), (f"switch --socket {agent.socket} route ", "absent", pool)):
+        wait_until(lambda: completions(line, path) == names.split(), 15, f"the names after `afloat {line}`")
     # One node less: degraded or worse, and exit status 1 or 2 with it.
     next(one for one in cluster.agents if one is not agent and one is not cluster.holder()).kill()
     wait_until(lambda: agent.afloat("status").returncode in (1, 2), 15, "a verdict that is not OK")

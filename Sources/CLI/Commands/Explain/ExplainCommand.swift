@@ -14,7 +14,7 @@ struct ExplainCommand: ParsableCommand {
     discussion: "It shows this node's view. Examples: afloat explain vip web; afloat explain server app/s1")
 
   @Argument(help: "The type of object to explain.") var kind: Kind
-  @Argument(help: "The object's name; POOL/SERVER for a server.") var name: String
+  @Argument(help: "The object's name; POOL/SERVER for a server.", completion: .names(.explained)) var name: String
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {

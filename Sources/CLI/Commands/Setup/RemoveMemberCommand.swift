@@ -16,7 +16,7 @@ struct RemoveMemberCommand: ParsableCommand {
       \(ChangeStatus.help)
       """)
 
-  @Argument(help: "The name of the member to remove.")
+  @Argument(help: "The name of the member to remove.", completion: .names(.members))
   var member: String
 
   @Flag(
@@ -78,8 +78,9 @@ struct RemoveMemberCommand: ParsableCommand {
     var request = APIDrainRequest(node: member, reason: "being removed from the cluster", by: Operator.name)
     request.leaving = true
     do {
+      let askedAt: Instant = Clock.monotonic
       let answer = try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request).value()
-      try DrainCommand.watch(answer, connection, printsResult: false)
+      try DrainCommand.watch(answer, askedAt: askedAt, connection, printsResult: false)
     } catch let fault as ClientFault {
       throw ChangeStatus.refused.failure(
         "\(fault); run `afloat drain \(member)` first (with any override flags that you need), then retry the removal")

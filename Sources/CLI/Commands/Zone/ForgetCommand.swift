@@ -11,7 +11,8 @@ struct ForgetCommand: ParsableCommand {
     discussion: "Run it on a core member. Drain a server first if it has clients. Example: afloat forget web-117")
 
   @Argument(
-    help: "The servers, also those that cluster.forget_after has removed and that have a kept key or are locked out.")
+    help: "The servers, also those that cluster.forget_after has removed and that have a kept key or are locked out.",
+    completion: .names(.zoneServers))
   var names: [String]
 
   @OptionGroup var force: ForceOption

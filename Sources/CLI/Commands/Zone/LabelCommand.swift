@@ -10,7 +10,7 @@ struct LabelCommand: ParsableCommand {
     commandName: "label", abstract: "Change the labels of servers. Labels decide which pools a server is in.",
     discussion: "Run it on a core member. Example: afloat label web-117 web-118 --add canary --remove app")
 
-  @Argument(help: "The servers.")
+  @Argument(help: "The servers.", completion: .names(.zoneServers))
   var names: [String]
 
   @Option(help: ArgumentHelp("A label to add; may be repeated.", valueName: "label"))

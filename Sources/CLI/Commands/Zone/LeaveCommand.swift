@@ -70,10 +70,11 @@ struct LeaveCommand: ParsableCommand {
     request.leaving = true
     // A shutdown may cut an unattended leave short. If the machine starts again, it is meant to serve.
     request.untilHealthy = request.onDeadline == .force ? true : nil
+    let askedAt: Instant
     do {
-      answer = try DrainCommand.ask(
-        request, connection, within: hasCore ? try Quantities.waitingTime(wait, of: "--wait") : .zero
-      ).value()
+      let asked = try DrainCommand.ask(
+        request, connection, within: hasCore ? try Quantities.waitingTime(wait, of: "--wait") : .zero)
+      (answer, askedAt) = (try asked.response.value(), asked.askedAt)
     } catch let failure as CommandFailure {
       let remedy =
         failure.exitStatus == DrainCommand.Exit.refused
@@ -84,7 +85,9 @@ struct LeaveCommand: ParsableCommand {
     let limit: TimeSpan? = request.deadlineMilliseconds.flatMap {
       $0 == 0 ? nil : .milliseconds($0) + Self.timeAfterDeadline
     }
-    do { try DrainCommand.watch(answer, connection, printsResult: false, limit: limit) } catch let status as ExitCode {
+    do { try DrainCommand.watch(answer, askedAt: askedAt, connection, printsResult: false, limit: limit) } catch let
+      status as ExitCode
+    {
       throw CommandFailure(
         "this server has not left, since its drain has not finished (to leave without waiting, run afloat leave --now)",
         exitStatus: status.rawValue)
