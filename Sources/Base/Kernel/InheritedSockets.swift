@@ -33,7 +33,7 @@ package final class InheritedSockets: Sendable {
     return Endpoint(address: address.address, port: address.port)
   }
 
-  package var ports: Set<UInt16> { Set(raws.keys.map(\.port)) }
+  package var endpoints: [Endpoint] { Array(raws.keys) }
 
   package func copies(of endpoint: Endpoint, atMost count: Int) throws(SystemError) -> FileDescriptorList {
     var copies: [Int32] = []

@@ -46,6 +46,14 @@ package enum Processes {
     return found
   }
 
+  /// Of a child that has not been reaped. Its other threads may still be in the kernel.
+  package static func hasLostMainThread(_ pid: Int32) -> Bool {
+    // The state follows the name, which is in parentheses.
+    guard let line: [UInt8] = try? Files.read("/proc/\(pid)/stat"), let end: Int = line.lastIndex(of: UInt8(ascii: ")"))
+    else { return false }
+    return line.dropFirst(end + 2).first == UInt8(ascii: "Z")
+  }
+
   static func runs(_ pid: Int32, as name: String) -> Bool {
     guard let kept = keptName(of: pid) else { return false }
     return runs(pid, as: name, kept: kept)
@@ -62,7 +70,7 @@ package enum Processes {
   }
 
   /// The kernel's name of a process that is alive; nil for one that is gone or only waits to be reaped.
-  private static func keptName(of pid: Int32) -> String? {
+  static func keptName(of pid: Int32) -> String? {
     let raw = open("/proc/\(pid)/stat", O_RDONLY | O_CLOEXEC)
     guard raw >= 0 else { return nil }
     let file = FileDescriptor(owning: raw)

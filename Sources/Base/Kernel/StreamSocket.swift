@@ -17,10 +17,11 @@ package enum StreamSocket {
   /// Results of `accept` when this process, or the system, has no descriptor left.
   package static func isOutOfDescriptors(_ result: Int32) -> Bool { result == -EMFILE || result == -ENFILE }
 
+  package static func isOutOfPorts(_ result: Int32) -> Bool { result == -EADDRNOTAVAIL || result == -EAGAIN }
+
   /// Results of `connect` when this node has no port, descriptor or memory left: the other side has no part in it.
   package static func isExhausted(_ result: Int32) -> Bool {
-    isOutOfDescriptors(result) || result == -EADDRNOTAVAIL || result == -ENOBUFS || result == -ENOMEM
-      || result == -EAGAIN
+    isOutOfDescriptors(result) || isOutOfPorts(result) || result == -ENOBUFS || result == -ENOMEM
   }
 
   /// Of a result of `connect` or a pending error: nobody listens there.

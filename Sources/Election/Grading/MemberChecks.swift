@@ -182,8 +182,11 @@ package struct MemberChecks: Sendable {
       others: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.compactMap {
         view.sights[$0.name]
       })
+    // The load that has used up the balancer's descriptors would follow the VIP.
+    let isOverloaded: Bool = view.balancer?.lacksDescriptors == true
     let reports: [ClientReport] = clients.round(
-      handshakes, observed: observed, on: &machine, plan.node, view, hints: hints)
+      isOverloaded ? [] : handshakes, observed: isOverloaded ? 0 : observed, on: &machine, plan.node, view, hints: hints
+    )
     verdicts = clients.verdicts(
       plan, hints: hints, refusedVIPs: refusedVIPs(view, atClosedPorts: false), on: &machine, now: view.now)
     return (verdicts.facts, reports)

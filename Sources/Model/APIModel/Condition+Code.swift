@@ -68,6 +68,7 @@ extension Condition {
     case noElector = "no_elector"
     case processDown = "process_down"
     case processStarting = "process_starting"
+    case limitReached = "limit_reached"
     // The host
     case hostProblem = "host_problem"
     case hookFailed = "hook_failed"

@@ -75,6 +75,7 @@ extension Condition.Code {
     case .noWriter: Row(.critical, needsAllMembers: true)
     case .nameWaiting, .serviceEnding: Row(.degraded, needsAllMembers: true)
     case .serversLockedOut: Row(.degraded)
+    case .limitReached: Row(.degraded)
     case .vipDuplicateAddress:
       Row(.degraded, .own(Alert("configuration", "duplicate", "VIP % is no longer claimed by another machine")))
     case .bgpFailing:

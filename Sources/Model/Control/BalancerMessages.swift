@@ -112,6 +112,8 @@ package struct BalancerConfiguration: Codable, Equatable, Sendable {
   package var addressLists: [AddressList] = []
   /// Nil: nobody asks for `ProxyFigures`.
   package var proxyNames: ProxyNames?
+  /// The binds that come without sockets, because other programs have their ports.
+  package var busyBinds: [Endpoint]?
 
   package init(
     node: String, threads: Int, cookieKeys: [[UInt8]], listeners: [ListenerConfiguration],
@@ -308,6 +310,7 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   package var errorFindings: [ErrorFinding] = []
   /// By pool with `balance: one`: the name of its writer.
   package var writers: [String: String] = [:]
+  package var shortages: [Shortage] = []
 
   package init(pools: [PoolStatus], listeners: [ListenerStatus], warnings: [String]) {
     self.pools = pools

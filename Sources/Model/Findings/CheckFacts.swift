@@ -4,7 +4,7 @@ package import Primitives
 
 package struct CheckFacts: Equatable, Sendable {
   package enum Source: CaseIterable, Sendable {
-    case clock, paths, uplink, serving, certificates, steering, bgp, direct, clients
+    case clock, paths, uplink, serving, certificates, steering, bgp, direct, clients, listeners
     /// These report only obstacles.
     case tlsFiles, route, cloud, flows, start
 
@@ -17,6 +17,8 @@ package struct CheckFacts: Equatable, Sendable {
   package var good: Checks = []
   /// It makes this node ineligible, whereas a fault counts only beside a better member. A service's leader hands over instead.
   package var obstacle: String?
+  /// The obstacle keeps the VIP away even if no other member can take it.
+  package var isStrict: Bool = false
   /// See `CheckResults`.
   package var advisory: Checks = []
   package var isLinkSilent: Bool = false

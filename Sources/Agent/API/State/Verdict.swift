@@ -19,6 +19,7 @@ struct Verdict {
     verdict.judgeVIPs()
     verdict.judgePools()
     verdict.judgeProcesses()
+    verdict.judgeShortages()
     verdict.judgeMembers()
     verdict.judgePaths()
     verdict.judgeNetwork()

@@ -1,5 +1,5 @@
-// The access log's file: opened by the agent, which has the power to, and handed to the balancer. It is opened anew on every reload,
-// and soon after somebody has renamed or removed it, so that a rotation needs no signal.
+// The access log's file: opened by the agent, which has the power to, and handed to the balancer. It is opened anew soon after
+// somebody has renamed or removed it, or by the next reload, so that a rotation needs no signal.
 
 internal import APIModel
 package import AgentKit
@@ -55,8 +55,13 @@ package final class AccessLogKeeper: AgentPart {
     return PreparedReload(commit: { self.adopt(target, opened) })
   }
 
-  /// The access log's file, opened anew: what was renamed away is left behind by this.
+  /// The file that the path leads to now. One that is open already is kept, because opening it would wait for a frozen disk.
   private func openLog(_ configuration: Configuration) throws -> OpenedLog? {
+    if case .file(let path) = configuration.log.access?.target, let opened: OpenedLog = state.withLock({ $0.opened }),
+      let identity: FileIdentity = opened.identity, FileIdentity(path: path) == identity
+    {
+      return opened
+    }
     do throws(SystemError) {
       return try Self.open(configuration.log.access?.target)
     } catch {

@@ -38,7 +38,8 @@ struct FactTable: Sendable {
   func obstacles(of vip: String) -> [APIRequirement] {
     CheckFacts.Source.allCases.compactMap { source in
       bySource[source]?[vip]?.obstacle.map {
-        APIRequirement(requirement: source.requirement, met: false, strict: false, cause: $0)
+        APIRequirement(
+          requirement: source.requirement, met: false, strict: bySource[source]?[vip]?.isStrict == true, cause: $0)
       }
     }
   }

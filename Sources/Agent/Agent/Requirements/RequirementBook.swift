@@ -125,7 +125,9 @@ package struct RequirementBook: Sendable {
     let causes =
       missing.map { "\($0.words): \(cause(of: $0))" } + implied(of: vip).map { "\($0.requirement): \($0.cause)" }
     var standing = VIPStanding(
-      vip: vip.name, eligible: causes.isEmpty, strict: missing.contains { $0.strict && !covered.contains($0.kind) },
+      vip: vip.name, eligible: causes.isEmpty,
+      strict: missing.contains { $0.strict && !covered.contains($0.kind) }
+        || implied(of: vip).contains(where: \.strict),
       cause: causes.joined(separator: "; "))
     if implied(of: vip).contains(where: { $0.requirement == CheckFacts.Source.route.requirement }) {
       standing.isUnrouted = true

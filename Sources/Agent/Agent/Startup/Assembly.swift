@@ -28,7 +28,7 @@ struct Assembly {
     let started = APITime(unixNanoseconds: Clock.unixNanoseconds)
     Host.setFileCreationMask(0o027)
     Host.ignoreBrokenPipes()
-    _ = Privileges.raiseOpenFiles(to: 1 << 20)
+    let descriptorLimit: Int = Int(clamping: Privileges.raiseOpenFiles(to: ConnectionBudget.wantedDescriptors))
     sink.style = LogStyle(file.loaded.configuration.log)
     let logger = Logger(label: "agent") { LineLogHandler(label: $0, sink: sink) }
     let certificates = APICertificates()
@@ -40,6 +40,8 @@ struct Assembly {
     parts.append(CacheController(context, supervisor: supervisor))
     parts.append(DeletionRelay(context, supervisor: supervisor))
     parts.append(LoopbackServers(context))
+    parts.append(BusyPortKeeper(supervisor, features: parts))
+    parts.append(DescriptorCheck(descriptorLimit: descriptorLimit))
 
     member = context.cluster.map { [context] in
       ClusterParts(
@@ -109,9 +111,10 @@ struct Assembly {
     _ logger: Logger
   ) async throws -> Supervisor {
     // The sockets come first: an agent that finds another one at work must not touch the other's gate.
-    let sockets = try await openingPorts(logger) {
-      try plan.balancer.map { try ListeningSockets(for: $0, inherited: inherited) }
+    let sockets = try await openingPorts(logger) { isLastTry in
+      try plan.balancer.map { try ListeningSockets(for: $0, inherited: inherited, skipsBusy: isLastTry) }
     }
+    try SecondAgent.refuse(sockets?.busy ?? [], plan.elector)
     let gate = try plan.elector.map { elector in
       let gate = try GateWarden()
       gate.exempt(plan.ungatedVIPs)

@@ -39,9 +39,11 @@ struct Child: ~Copyable {
   var complaint: String?
   /// When to kill it: it has closed its socket, and should end by itself.
   private(set) var killAt: Instant?
+  /// Of the first SIGKILL.
+  private(set) var killedAt: Instant?
   /// It said that it is ready for work.
   var isReady = false
-  private var lastHeard = Instant(nanoseconds: 0)
+  private(set) var lastHeard = Instant(nanoseconds: 0)
   /// When it counts as hung unless it says something before.
   var silentAt: Instant { isRunning ? lastHeard + Self.patience : .distantFuture }
   var nextDeadline: Instant { min(silentAt, restartAt ?? .distantFuture, killAt ?? .distantFuture) }
@@ -188,19 +190,32 @@ struct Child: ~Copyable {
   mutating func kill() {
     killAt = nil
     process?.signal(9)
+    if isRunning, killedAt == nil { killedAt = Clock.monotonic }
   }
 
   /// Takes note that the process has ended; false if it has not yet. `restart`: plan the next start.
   mutating func reap(now: Instant, restart: Bool) -> Bool {
     guard let reason = process?.endedBecause() else { return false }
+    noteEnd(reason, now: now, restart: restart)
+    return true
+  }
+
+  /// Counts a killed process as ended, and returns it. The caller has to reap it.
+  mutating func writeOff(now: Instant, restart: Bool) -> ChildProcess? {
+    precondition(killedAt != nil, "only a killed process never runs again")
+    let stuck: ChildProcess? = process.take()
+    noteEnd("was killed, but is stuck in the kernel, probably on a disk", now: now, restart: restart)
+    return stuck
+  }
+
+  private mutating func noteEnd(_ reason: String, now: Instant, restart: Bool) {
     downBecause = complaint.map { "\(reason): \($0)" } ?? reason
-    killAt = nil
+    (killAt, killedAt) = (nil, nil)
     process = nil
     pid = nil
     processDescriptor = nil
     isReady = false
     closeSocket()
     restartAt = restart ? now + backOff.delay(afterLifetime: now - startedAt) : nil
-    return true
   }
 }

@@ -43,6 +43,7 @@ final class SupervisorLoop {
 
   var elector: Child
   var balancer: Child
+  var stuckBalancers: StuckBalancers = StuckBalancers()
   var phase = SupervisorPhase.running
   var orders: [ServerOrder] = []
   var switches: [RouteSwitch] = []
@@ -235,7 +236,7 @@ final class SupervisorLoop {
   private var nextDeadline: Instant {
     var next = min(nextKeepAlive, handovers.nextExpiry, elector.nextDeadline, balancer.nextDeadline)
     if !saidReady { next = min(next, readyAtLatest) }
-    next = min(next, moves.nextDeadline, questions.nextDeadline)
+    next = min(next, moves.nextDeadline, questions.nextDeadline, nextStuckCheck)
     if let reload { next = min(next, reload.deadline) }
     switch phase {
     case .partingWithVIPs(let deadline), .draining(let deadline), .delivering(_, nextLook: let deadline),
@@ -258,6 +259,7 @@ final class SupervisorLoop {
     if now >= balancer.silentAt { readBalancer() }
     if now >= elector.silentAt { elector.giveUp(now) }
     if now >= balancer.silentAt { balancer.giveUp(now) }
+    replaceStuckBalancer(now)
     if let restartAt = balancer.restartAt, now >= restartAt { startBalancer() }
     if let restartAt = elector.restartAt, now >= restartAt { startElector() }
     for vip in handovers.expire(now) { resume(vip) }

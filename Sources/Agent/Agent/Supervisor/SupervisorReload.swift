@@ -68,7 +68,7 @@ extension SupervisorLoop {
     let opened = pending.onlyServers ? [] : sockets.opened
     Privileges.atNormalPriority {
       tellBalancer(
-        .reconfigure(configuration, revision: revision, opened: opened.map(\.endpoint)),
+        .reconfigure(sockets.noted(in: configuration), revision: revision, opened: opened.map(\.endpoint)),
         descriptors: sendAhead(opened.flatMap(\.raws), of: sockets), owner: sockets)
     }
   }

@@ -26,7 +26,7 @@ extension SupervisorLoop {
     ignoreNewConnections(to: [])
     do {
       let first = try Privileges.atNormalPriority {
-        try MessageCoding.encode(BalancerCommand.start(configuration.knowing(knownPools)))
+        try MessageCoding.encode(BalancerCommand.start(sockets.noted(in: configuration.knowing(knownPools))))
       }
       var before = tls.map(BalancerCommand.tls)
       if !orders.isEmpty { before.append(.orders(orders)) }
@@ -135,8 +135,12 @@ extension SupervisorLoop {
   }
 
   func balancerEnded() {
+    stuckBalancers.reap()
     readBalancer()
-    guard balancer.reap(now: Clock.monotonic, restart: phase == .running) else { return }
+    if balancer.reap(now: Clock.monotonic, restart: phase == .running) { followEndOfBalancer() }
+  }
+
+  func followEndOfBalancer() {
     progress.reset()
     childEnded(ofElector: false)
     questions.refuseAll("the balancer exited")
@@ -150,7 +154,7 @@ extension SupervisorLoop {
   }
 
   /// The balancer closed its channel, which is the first sign of its end (its connections are closed only then).
-  private func giveUpService() {
+  func giveUpService() {
     if phase == .running, balancer.isReady {
       // Whoever connects now would wait in a queue whose address is about to leave: better that their SYN is repeated.
       ignoreNewConnections(to: addressesAboutToLeave)

@@ -34,6 +34,8 @@ package struct NodeView: Sendable {
   package var isStopping = false
   /// By VIP: the failure of its hook's last run.
   package var hookFailures: [String: String] = [:]
+  /// See `BusyPort`.
+  package var busyEndpoints: Set<Endpoint> = []
 
   package init() {}
 }

@@ -15,13 +15,17 @@ package struct StartFailure: Error, Equatable, Sendable, CustomStringConvertible
   }
 }
 
-/// Opens ports at the start, when a predecessor that was killed may still be letting go of them. Throws `StartFailure`.
-package func openingPorts<Sockets>(_ logger: Logger, _ open: () throws -> Sockets) async throws -> Sockets {
+/// Opens ports at the start, when a predecessor that was killed may still be letting go of them. The last try should leave
+/// out the busy ones that the agent can run without. Throws `StartFailure`.
+package func openingPorts<Sockets>(_ logger: Logger, _ open: (_ isLastTry: Bool) throws -> Sockets) async throws
+  -> Sockets
+{
   let deadline = Clock.monotonic + .seconds(3)
   var said = false
   while true {
-    do { return try open() } catch let error as SystemError {
-      guard error.code == SystemError.addressInUse, Clock.monotonic < deadline else {
+    let isLastTry: Bool = Clock.monotonic >= deadline
+    do { return try open(isLastTry) } catch let error as SystemError {
+      guard error.code == SystemError.addressInUse, !isLastTry else {
         throw StartFailure(error.explained)
       }
       if !said { logger.warning("\(error), trying again") }

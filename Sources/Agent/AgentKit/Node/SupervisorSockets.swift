@@ -27,41 +27,80 @@ package final class ListeningSockets: Sendable {
   package let groups: [ListeningGroup]
   /// Those that the configuration before did not have.
   package let opened: [ListeningGroup]
+  /// The binds that have no sockets.
+  package let busy: [BusyPort]
 
   /// Bind by bind, worker by worker.
   package var raws: [Int32] { groups.flatMap(\.raws) }
 
-  /// Throws a `SystemError` for the first that somebody else has. All of them before the first is opened: those of one port may
-  /// overlap with each other. With what is open already they may, too, so there a port that is taken says nothing about
-  /// strangers.
+  /// Throws a `SystemError` for the first bind that another program has, unless it was busy `before`.
   package static func checkAreFree(
     _ balancer: BalancerConfiguration, before: ListeningSockets?, inherited: InheritedSockets? = nil
   ) throws(SystemError) {
-    let ports = Set((before?.groups ?? []).map(\.endpoint.port)).union(inherited?.ports ?? [])
-    for endpoint in balancer.listeners.flatMap(\.bind) where !ports.contains(endpoint.port) {
-      try ListeningSocket.checkIsFree(endpoint)
-    }
+    _ = try busyBinds(of: balancer, before: before, inherited: inherited, mayLack: before.wasBusy)
   }
 
-  /// Opens what neither `before` nor the service manager has; throws a `SystemError` for the first that is refused.
+  /// All binds are tested before the first is opened, because those of one port may overlap. A bind that overlaps with an open
+  /// socket cannot be tested. So one that overlaps with a busy bind stays closed too.
+  private static func busyBinds(
+    of balancer: BalancerConfiguration, before: ListeningSockets?, inherited: InheritedSockets?,
+    mayLack: (Endpoint) -> Bool
+  ) throws(SystemError) -> Set<Endpoint> {
+    let own = Dictionary(grouping: (before?.groups ?? []).map(\.endpoint) + (inherited?.endpoints ?? []), by: \.port)
+    let new: [Endpoint] = balancer.listeners.flatMap(\.bind).filter {
+      own[$0.port]?.contains(where: $0.overlaps) != true
+    }
+    var busy: Set<Endpoint> = []
+    for endpoint in new {
+      do throws(SystemError) { try ListeningSocket.checkIsFree(endpoint) } catch {
+        let closed: [Endpoint] = new.filter(endpoint.overlaps)
+        guard error.code == SystemError.addressInUse, closed.allSatisfy(mayLack) else { throw error }
+        busy.formUnion(closed)
+      }
+    }
+    return busy
+  }
+
+  /// Opens the binds that neither `before` nor the service manager has. Throws a `SystemError` for the first that is refused.
+  /// A busy bind is left out instead if it was busy `before`, or with `skipsBusy`.
   package init(
-    for balancer: BalancerConfiguration, before: ListeningSockets? = nil, inherited: InheritedSockets? = nil
+    for balancer: BalancerConfiguration, before: ListeningSockets? = nil, inherited: InheritedSockets? = nil,
+    skipsBusy: Bool = false
   ) throws {
     let known = Dictionary((before?.groups ?? []).map { ($0.endpoint, $0) }, uniquingKeysWith: { first, _ in first })
-    let binds = balancer.listeners.flatMap(\.bind)
-    try Self.checkAreFree(balancer, before: before, inherited: inherited)
+    func mayLack(_ endpoint: Endpoint) -> Bool { skipsBusy || before.wasBusy(endpoint) }
+    var closed: Set<Endpoint> = try Self.busyBinds(of: balancer, before: before, inherited: inherited, mayLack: mayLack)
     var groups: [ListeningGroup] = []
     var opened: [ListeningGroup] = []
-    for endpoint in binds {
+    for endpoint in balancer.listeners.flatMap(\.bind) where !closed.contains(endpoint) {
       if let group = known[endpoint] {
         groups.append(group)
         continue
       }
-      let group = try ListeningGroup(endpoint, count: balancer.threads, inherited: inherited)
-      groups.append(group)
-      opened.append(group)
+      do throws(SystemError) {
+        let group = try ListeningGroup(endpoint, count: balancer.threads, inherited: inherited)
+        groups.append(group)
+        opened.append(group)
+      } catch {
+        guard error.code == SystemError.addressInUse, mayLack(endpoint) else { throw error }
+        closed.insert(endpoint)
+      }
     }
     self.groups = groups
     self.opened = opened
+    busy = balancer.listeners.flatMap { listener in
+      listener.bind.filter(closed.contains).map { BusyPort($0, setting: "listener \(listener.name)") }
+    }
   }
+
+  /// The configuration for the balancer that gets these sockets.
+  package func noted(in configuration: BalancerConfiguration) -> BalancerConfiguration {
+    var configuration: BalancerConfiguration = configuration
+    configuration.busyBinds = busy.isEmpty ? nil : busy.map(\.endpoint)
+    return configuration
+  }
+}
+
+extension ListeningSockets? {
+  fileprivate func wasBusy(_ endpoint: Endpoint) -> Bool { self?.busy.contains { $0.endpoint == endpoint } == true }
 }

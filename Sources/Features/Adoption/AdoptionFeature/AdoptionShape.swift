@@ -66,7 +66,7 @@ extension AdoptionShape {
     self.init(order: record.order, listens: false)
     guard record.hasListened, let balancer = plan.balancer else { return }
     listens = (try? ListeningSockets.checkAreFree(balancer, before: nil, inherited: inherited)) != nil
-    // A proxy has all the ports. With only some taken, the start fails as usual, or the node would hold VIPs that nothing serves.
+    // A proxy has all the ports. With only some taken, the agent waits for those as usual, or it would hold VIPs that nothing serves.
     if !listens, order.phase == .adopted {
       listens = balancer.listeners.contains { $0.bind.allSatisfy { (try? ListeningSocket.checkIsFree($0)) != nil } }
     }

@@ -2,6 +2,8 @@
 
 internal import AgentKit
 internal import Control
+internal import Primitives
+internal import Settings
 internal import Sites
 
 struct NameFitness {
@@ -41,8 +43,18 @@ struct NameFitness {
     if blockedNames.contains(name.name) {
       return (ImpliedRequirement.openPorts.health, ImpliedRequirement.openPorts.cause)
     }
+    if let busy: Endpoint = busyEndpoint(of: name) {
+      return (ImpliedRequirement.openPorts.health, "another program has the port \(busy.port) of its listener")
+    }
     if let doubt { return (.unknown, doubt) }
     return addressObstacle ?? portObstacles[name.name] ?? certificateObstacles[name.name] ?? (.fit, "")
+  }
+
+  /// The probes of the other sites would take the other program's response for the listener's.
+  private func busyEndpoint(of name: DNSConfiguration.Name) -> Endpoint? {
+    guard !view.busyEndpoints.isEmpty else { return nil }
+    return plan.listeners.filter(name.isServed).flatMap { plan.dns.door(of: $0)?.binds ?? [] }
+      .first(where: view.busyEndpoints.contains)
   }
 
   /// Nil while it is not known.

@@ -9,7 +9,7 @@ internal import Primitives
 internal import Settings
 internal import Synchronization
 
-final class SiteKeeper: AgentPart {
+final class SiteKeeper: AgentPart, PortOpening {
   /// A plan with its open sockets.
   struct Setup: Sendable {
     var plan: SitePlan
@@ -74,6 +74,18 @@ final class SiteKeeper: AgentPart {
     if let damage = tenures.damage { events.record("warning", subject: "sites", cause: damage, level: .warning) }
     listing.withLock { $0 = agent.parts.first(offering: (any CertificateListing).self) }
     take(first.withLock { $0.take() })
+  }
+
+  var busyPorts: [BusyPort] {
+    (current?.sockets.busy ?? []).map { BusyPort($0, setting: "the name server", needsUDP: true) }
+  }
+
+  func openFreePorts() {
+    guard let before: Setup = current, !before.sockets.busy.isEmpty,
+      let sockets: SiteSockets = try? SiteSockets(before.plan, before: before.sockets),
+      sockets.busy != before.sockets.busy
+    else { return }
+    take(Setup(plan: before.plan, sockets: sockets))
   }
 
   func stop() { take(nil) }

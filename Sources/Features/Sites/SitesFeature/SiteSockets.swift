@@ -31,9 +31,12 @@ final class SiteSockets: Sendable {
   let link: Int32
   /// On this member's own address, for the other members of its cluster.
   let member: Int32?
+  /// The name server's addresses that have no sockets.
+  let busy: [Endpoint]
 
-  /// Keeps those of `before` that are still needed.
-  init(_ plan: SitePlan, before: SiteSockets?) throws(SystemError) {
+  /// Keeps those of `before` that are still needed. A busy address of the name server is left out if it was busy `before`,
+  /// or with `skipsBusy`.
+  init(_ plan: SitePlan, before: SiteSockets?, skipsBusy: Bool = false) throws(SystemError) {
     var sockets: [Place: Socket] = [:]
     func open(_ endpoint: Endpoint, isStream: Bool = false) throws(SystemError) -> Socket {
       let place = Place(endpoint: endpoint, isStream: isStream)
@@ -42,7 +45,17 @@ final class SiteSockets: Sendable {
       return socket
     }
     var served: [Socket] = []
-    for endpoint in plan.dns.endpoints { served += [try open(endpoint), try open(endpoint, isStream: true)] }
+    var busy: [Endpoint] = []
+    for endpoint in plan.dns.endpoints {
+      do throws(SystemError) { served += [try open(endpoint), try open(endpoint, isStream: true)] } catch {
+        guard error.code == SystemError.addressInUse, skipsBusy || before?.busy.contains(endpoint) == true else {
+          throw error
+        }
+        sockets[Place(endpoint: endpoint)] = nil
+        busy.append(endpoint)
+      }
+    }
+    self.busy = busy
     ofNameServer = OfNameServer(served)
     link = try open(Endpoint(address: plan.dns.localAddresses[0], port: plan.dns.linkPort)).descriptor.raw
     member =

@@ -10,8 +10,8 @@ package enum SitesFeature: Feature {
     start.configuration.warnings += start.configuration.updateKeyWarnings
     let plan = SitePlan(start.loaded, node: start.plan.node)
     return { context in
-      let first = try await openingPorts(context.logger) {
-        try plan.map { SiteKeeper.Setup(plan: $0, sockets: try SiteSockets($0, before: nil)) }
+      let first = try await openingPorts(context.logger) { isLastTry in
+        try plan.map { SiteKeeper.Setup(plan: $0, sockets: try SiteSockets($0, before: nil, skipsBusy: isLastTry)) }
       }
       let keeper = try SiteKeeper(context, first: first)
       guard let cluster = context.cluster else { return [keeper] }

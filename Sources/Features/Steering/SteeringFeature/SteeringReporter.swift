@@ -57,7 +57,8 @@ struct SteeringReporter {
       if election?.role == .holder { heldAt[vip.name] = now }
       let total = listeners.reduce(0) { $0 + $1.accepted + $1.refused }
       let growth = completed[vip.name, default: .init()].growth(to: total, now: now)
-      let isComparable = completed[vip.name]?.hasRestarted(now: now) == false && view.balancer != nil
+      let isComparable =
+        completed[vip.name]?.hasRestarted(now: now) == false && view.balancer?.lacksDescriptors == false
       if isComparable, vip.steering?.hasDirectMembers == false, election?.role == .holder || heldAt[vip.name] == nil {
         one.completed = UInt32(clamping: growth)
       }

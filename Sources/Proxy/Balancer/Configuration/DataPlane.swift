@@ -71,8 +71,10 @@ struct DataPlane {
   mutating func start(
     sockets: [Int32], descriptorLimit: Int, registry: inout ServerRegistry
   ) throws(BalancerFault) -> (seeds: [WorkerSeed], warning: String?) {
+    let busy: [Endpoint] = configuration.busyBinds ?? []
     let swaps = try prepare(
-      configuration, opened: configuration.listeners.flatMap(\.bind), sockets: sockets, registry: &registry,
+      configuration, opened: configuration.listeners.flatMap(\.bind).filter { !busy.contains($0) }, sockets: sockets,
+      registry: &registry,
       now: Clock.monotonic
     ).swaps
     let wanted = configuration.listeners.reduce(0) { $0 + $1.limits.connections }
@@ -166,7 +168,7 @@ struct DataPlane {
         "internal error: the balancer expected \(opened.count * threads) listening sockets from the agent, "
           + "but received \(sockets.count)")
     }
-    let known = Set(binds.compactMap { $0 } + opened)
+    let known = Set(binds.compactMap { $0 } + opened + (next.busyBinds ?? []))
     for endpoint in next.listeners.flatMap(\.bind) where !known.contains(endpoint) {
       throw BalancerFault("internal error: the agent gave the balancer no listening socket for \(endpoint)")
     }
