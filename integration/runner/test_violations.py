@@ -6,6 +6,7 @@ import resource
 import shutil
 import signal
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -135,3 +136,15 @@ def test_the_harness_reports_a_crash_of_its_balancer(crash):
     with pytest.raises(Violation), Balancer([listener("web", ["127.0.0.1:0"], "app")], [pool("app", [])]) as balancer:
         crash(balancer.process.pid)
         balancer.process.wait(10)
+
+
+def test_a_lab_reports_an_internal_error_of_a_balancer():
+    with pytest.raises(Violation, match="illegal event"), Lan(nodes=1, clients=0) as lan:
+        log = Path(lan.nodes[0].directory, "state", "events.jsonl")
+        log.parent.mkdir(exist_ok=True)
+        log.write_text('{"cause":"illegal event pooled in phase idle","kind":"internal_error","subject":"balancer"}\n')
+
+
+def test_the_harness_reports_an_internal_error_of_its_balancer():
+    with pytest.raises(Violation), Balancer([listener("web", ["127.0.0.1:0"], "app")], [pool("app", [])]) as balancer:
+        balancer.reports.append({"illegalEvent": {"_0": "illegal event pooled in phase idle"}})

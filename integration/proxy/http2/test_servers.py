@@ -111,6 +111,17 @@ def test_an_idle_connection_serves_anybody(site):
     assert other.outcome(stream).status == 200
 
 
+def test_a_refused_sign_in_leaves_the_connection_usable(site):
+    old = site.secure()
+    old.send(request("/played", "Authorization: NTLM TlRMTVNTUAAB\r\n"))
+    server = accept(site, 8093)
+    server.head(server.next_request(), [(":status", "401")], end=True)
+    assert old.response()[0].status == 401
+    old.send(request("/played"))
+    server.answer(server.next_request())
+    assert old.response()[1] == b"ok"
+
+
 def test_an_idle_connection_answers_pings_and_ends_at_its_time_out(site):
     client, stream, server, first = begin(site, path="/brief")
     server.answer(first)
