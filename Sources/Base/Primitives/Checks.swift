@@ -35,6 +35,8 @@ package struct Checks: OptionSet, Hashable, Codable, Sendable {
   package static let clockPending: Checks = Checks(rawValue: 1 << 24)
   /// Its clients' handshakes fail. A member without clients passes, unless it lacks one of their programs.
   package static let clients: Checks = Checks(rawValue: 1 << 25)
+  /// Its firewall drops all input. A member passes while it hears another one, and after that until it has read its rules again.
+  package static let input: Checks = Checks(rawValue: 1 << 26)
 
   package static var requirements: Checks { Checks(rawValue: 0xff).union(.readiness).union(.bgp) }
   package static var access: Checks { ports.union(.clients) }

@@ -29,6 +29,12 @@ extension NodeCore {
       announceAgain(slot, now: now + detectionTime)
       vips[slot].secondBurstAt = now + ElectionLimits.deafRivalGrace
     }
+    if before.awaitsRules, !candidacies[vip, selfIndex].awaitsRules, hasClaimedAlone(vip),
+      now + detectionTime >= vips[slot].secondBurstAt || vips[slot].secondBurstAt == .distantFuture
+    {
+      // The former holder has defended the VIP until this verdict, and the second burst has come too early.
+      announceAgain(slot, now: now + detectionTime)
+    }
     if wasDeaf, !isDeaf(vip) {
       // The gate opens with a heartbeat.
       sendWanted = true
@@ -68,6 +74,8 @@ extension NodeCore {
       }
       add(vip)
       for part in vips[vip.value].group { add(part) }
+      // A standby that shuts clients out itself would be no better.
+      if !isHolder, !ours.bad.isDisjoint(with: .access) { advisory.insert(.input) }
       ours.isAvailable = isHolder || candidacies[vip, selfIndex].eligible
       if ours.beats(theirs, ignoring: advisory) { displaced |= 1 << UInt64(other) }
     }

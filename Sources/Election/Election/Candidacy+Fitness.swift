@@ -14,6 +14,9 @@ extension Candidacy {
   /// It claims the VIP, and has lost its contact with all members.
   package var mayBeDeaf: Bool { position == .holder && (grades?.contact ?? .connected) != .connected }
 
+  /// Its agent has not yet found out whether its own firewall has caused that loss of contact.
+  package var awaitsRules: Bool { mayBeDeaf && grades?.good.contains(.input) == true }
+
   /// An eligible member outranks an ineligible one anyway.
   package func beats(_ other: Grades, isEligible: Bool, ignoring advisory: Checks) -> Bool {
     eligible == isEligible && !isOutdated && knownGrades.beats(other, ignoring: advisory)

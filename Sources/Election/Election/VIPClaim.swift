@@ -174,9 +174,11 @@ package struct VIPClaim: Sendable {
       }
       // A deaf rival and a mute holder look alike, but the announcements of a mute holder reach nobody.
       // A holder that some member hears goes on, and keeps its first pace until after the rival's second burst.
+      // It also waits for the rival's verdict on its firewall, however late a busy machine delivers that.
       let isHeard: Bool = !members.isUnacknowledged(now: now)
       let isEarly: Bool = now < since + ElectionLimits.deafRivalGrace * (isHeard ? 2 : 1)
-      if isEarly || isHeard, candidacies[vip, members.selfIndex].hasBetterContact(than: candidacies[vip, rival]) == true
+      if isEarly || isHeard || candidacies[vip, rival].awaitsRules,
+        candidacies[vip, members.selfIndex].hasBetterContact(than: candidacies[vip, rival]) == true
       {
         guard isEarly else { return defendForGood(vip, own, members, candidacies, now) }
         let decision: Decision = defence(isEarly: true, now: now)

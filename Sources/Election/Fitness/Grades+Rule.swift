@@ -37,7 +37,7 @@ extension Grades {
 
 extension Checks {
   /// Each of these faults can fail every client, so none is preferred to another.
-  fileprivate static var serving: Checks { paths.union(.access).union(.pools).union(.listeners).union(.steering) }
+  fileprivate static var serving: Checks { [.paths, .access, .input, .pools, .listeners, .steering] }
   /// These faults fail only some names or routes.
   fileprivate static var content: Checks { files.union(.certificates) }
 }

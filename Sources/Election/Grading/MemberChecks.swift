@@ -63,11 +63,13 @@ package struct MemberChecks: Sendable {
       lockedOut: clients.lockedOut(now: view.now).filter { Self.isEvaluated($0.port, by: view.sights.values) },
       refusedVIPs: refusedVIPs(view, atClosedPorts: true),
       hasListenerClients: view.balancer?.listeners.contains { $0.connections > 0 } == true)
+    let input: InputGrader = InputGrader(plan: plan, host: host, isAlone: view.isAlone(plan.node))
     var all: [String: CheckFacts] = binds.grade(plan.vipsWithPorts, binds: host.binds, held: held, now: view.now)
     for vip in plan.cluster.vips {
       var facts: CheckFacts = all[vip.name] ?? CheckFacts()
       let isHeld: Bool = held.contains(vip.name)
       ports.grade(vip, isHeld: isHeld, into: &facts)
+      input.grade(vip, into: &facts)
       if vip.needsBalancer, !plan.isService(vip) {
         serving.grade(vip, isHeld: isHeld, own: own, hasLasted: book.gaps[plan.node] != nil, view, plan, into: &facts)
       }
@@ -129,6 +131,7 @@ package struct MemberChecks: Sendable {
       question.peers[peer.name] = peer.address
     }
     if plan.paths == .off { return question }
+    if view.isAlone(plan.node) { question.isolation = FirewallSurvey.Isolation(plan.cluster) }
     question.clients = Set(
       view.sights.sorted { $0.key < $1.key }.flatMap { $0.value.askedClients ?? [] }.prefix(FailingClient.maximumCount))
     question.targets = witnesses.targets(plan, asked: question.clients, own: question.own.first, uplinks: uplinks)

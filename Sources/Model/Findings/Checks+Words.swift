@@ -9,7 +9,7 @@ extension Checks {
     (.route(.v4), "route"),
     (.gateway(.v4), "gateway"), (.route(.v6), "route6"), (.gateway(.v6), "gateway6"), (.ports, "ports"),
     (.pools, "pools"), (.listeners, "listeners"), (.files, "files"), (.certificates, "certificates"),
-    (.steering, "steering"), (.clients, "clients"), (.clock, "clock"),
+    (.steering, "steering"), (.clients, "clients"), (.input, "input"), (.clock, "clock"),
   ]
 
   /// The first cause among these bad checks, as a predicate of the member. Nil if no path check is among them.

@@ -32,6 +32,31 @@ private func second(_ count: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
   }
 
   @Test(arguments: [
+    ("DROP", "-i lo -j ACCEPT", true), ("ACCEPT", "-i eth0 -j DROP", true),
+    ("DROP", "-s 203.0.113.9/32 -j ACCEPT", true),
+    ("ACCEPT", "-p udp --dport 7076 -j DROP", false), ("DROP", "-p udp --dport 7076 -j ACCEPT", false),
+    ("DROP", "-p tcp -m conntrack --ctstate ESTABLISHED -j ACCEPT", false),
+    ("DROP", "-d 239.0.0.1/32 -j ACCEPT", false),
+  ])
+  func `drop all input only if they drop the heartbeats and the VIP's open connections`(
+    policy: String, rule: String, isClosed: Bool
+  ) throws {
+    let held = VIPConfiguration(
+      name: "web", addresses: [try #require(AddressPrefix(address: vip, length: 24))], interface: "eth0", prefer: [],
+      failback: .never, requires: [], announce: .seconds(60))
+    let cluster = ElectorConfiguration(
+      clusterName: "test", node: n1, interfaces: ["eth0"], transport: .multicast,
+      group: Endpoint(address: IPAddress(v4: 0xef00_0001), port: 7076), keys: [], heartbeat: .seconds(1), deadAfter: 3,
+      aloneAfter: .seconds(1),
+      members: [.init(name: n1, addresses: [own], role: .voter), .init(name: n2, addresses: [peer], role: .voter)],
+      vips: [held], digest: 1)
+    var question = FirewallSurvey.Question()
+    question.isolation = FirewallSurvey.Isolation(cluster)
+    let firewall = Firewall(IPTables.read("*filter\n:INPUT \(policy) [0:0]\n-A INPUT \(rule)\n", family: .v4))
+    #expect(FirewallSurvey(firewall, question).closedVIPs == (isClosed ? ["web"] : []))
+  }
+
+  @Test(arguments: [
     "-s 192.0.2.12/32 -p tcp --dport 80 -j REJECT", "-p tcp --dport 80 -m recent --update --hitcount 6 -j DROP",
   ])
   func `only silence the probes with a ban or a rate limit`(rule: String) {
@@ -96,6 +121,23 @@ private func second(_ count: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
       return ports.drops == [n1: [web]]
     }
     #expect(found == [false, false, false, true, true, false])
+  }
+}
+
+@Suite struct `The pause after a slow read of the rules` {
+  @Test func `ends once, when the member loses all others`() {
+    let (before, after) = (2, 3)
+    var schedule = FirewallSchedule<Int>()
+    func isDue(_ version: Int, isAlone: Bool, at time: Int64) -> Bool {
+      schedule.note(isAlone: isAlone, now: second(time))
+      return schedule.isDue(version, isExact: true, now: second(time))
+    }
+    schedule.noteRead(before, began: second(0), now: second(1))
+    #expect(!isDue(after, isAlone: false, at: 2) && !isDue(after, isAlone: false, at: 5))
+    #expect(isDue(after, isAlone: true, at: 6))
+    schedule.noteRead(after, began: second(6), now: second(7))
+    #expect(!isDue(before, isAlone: true, at: 8) && !isDue(before, isAlone: false, at: 12))
+    #expect(isDue(before, isAlone: false, at: 26))
   }
 }
 

@@ -111,6 +111,31 @@ private let web: VIPIndex = VIPIndex(0)
     #expect(bench.holders() == [seconds == 2 ? 1 : 0])
   }
 
+  @Test(arguments: [true, false], [1, 20] as [Int64])
+  func `goes by a deaf standby's verdict on its firewall, however late that comes`(isClosed: Bool, seconds: Int64) {
+    var bench: Bench = cluster(count: 2)
+    for node in 0..<2 { bench.command(node, .checks(web, CheckResults(good: .input))) }
+    bench.cut = [[1, 0]]
+    bench.run(.seconds(seconds))
+    #expect(bench.holders() == [0, 1] && lastAnnouncer(bench) == 1)
+    bench.command(0, .checks(web, CheckResults(bad: isClosed ? .input : [])))
+    bench.run(seconds == 1 ? ElectionLimits.deafRivalGrace - .milliseconds(800) : .milliseconds(200))
+    #expect(bench.holders() == (isClosed ? [0, 1] : [0]))
+    if !isClosed { #expect(lastAnnouncer(bench) == 0) }
+    #expect(bench.acquisitions().map(\.node) == [0])
+  }
+
+  @Test(arguments: [true, false])
+  func `replaces a member that drops all input, unless its own ports are closed`(isClosed: Bool) {
+    var bench: Bench = cluster(count: 2)
+    bench.command(0, .checks(web, CheckResults(bad: isClosed ? .ports : [], good: .input)))
+    bench.cut = [[0, 1]]
+    bench.run(.seconds(1))
+    bench.command(1, .checks(web, CheckResults(bad: [.input, .ports])))
+    bench.run(ElectionLimits.deafRivalGrace + .seconds(1))
+    #expect(bench.holders() == (isClosed ? [1] : [0, 1]))
+  }
+
   @Test func `yields to a deaf standby whose fault it has too`() {
     var bench: Bench = cluster(count: 2)
     for node in 0..<2 { bench.command(node, .checks(web, CheckResults(bad: .ports))) }

@@ -44,6 +44,9 @@ class Replay:
         self.story, self.lan, self.cleanup, self.router = story, lan, cleanup, lan.client
         self.vip = "198.51.100.100" if story["group"] else "192.0.2.100"
         self.ports = ["web", *["helper"] * story["helper"], *["udp"] * (story["datagrams"] != "none")]
+        if story["gateway"]:
+            # The members learn no UDP port but 53, so they see as little of this client as of a forwarded one.
+            self.ports, self.story = ["udp"], story | {"clients": 0, "datagrams": "used"}
         self.over = threading.Event()
         cleanup.callback(self.over.set)
         # By port: the time of each attempt, and whether it was served.

@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import struct
+import time
 
 from election.gate.handover_lines import VIP, move
 from lab import wait_until
@@ -12,6 +13,12 @@ from support.gateways import OUTER, ROUTER, Flow, Outside
 RULES = f"""table ip gateway {{
   chain out {{ type nat hook postrouting priority srcnat; oifname eth1 ip saddr != 198.51.100.0/24 snat to {OUTER}; }}
 }}"""
+CLOSED = """table inet closed {
+  chain in { type filter hook input priority 0; policy drop; }
+  chain through { type filter hook forward priority 0; policy drop; }
+}"""
+# A holder yields to a deaf standby without a fault after so many seconds.
+GRACE = 5
 DEFAULT = f"{{to: 0.0.0.0/0, via: {ROUTER}}}"
 # The first route needs the second, and the address of the group's other VIP.
 INNER_ROUTES = (f"[{{to: 203.0.113.64/26, via: 203.0.113.129, source: {OUTER}, table: 1000, metric: 5}}, {{to: 203.0.113.128/30}}, "
@@ -111,3 +118,35 @@ def test_flows_and_routes_move_with_a_gateway_but_a_containers_flow_stays(stage)
     wait_until(lambda: not old.afloat("agent", "--remove-leftovers", "--run-dir", os.path.dirname(old.socket)).returncode, 10)
     wait_for_routes(old, [])
     assert all("default via" in node.run("ip", "route").stdout for node in lan.nodes)
+
+
+def test_a_gateway_that_drops_everything_neither_takes_the_vips_nor_keeps_them(stage):
+    cluster = stage.cluster(nodes=2, clients=2, second=True, heartbeat="200ms", vip_options={"group": "g"}, vips=outer(DEFAULT))
+    lan, old = cluster.lan, cluster.holder()
+    (new,) = (agent for agent in cluster.agents if agent is not old)
+    outside = Outside(lan, lan.clients[1])
+    lan.client.run("ip", "route", "add", "default", "via", VIP)
+    for node in lan.nodes:
+        node.run("sysctl", "-qw", "net.ipv4.ip_forward=1")
+        node.run("nft", RULES)
+
+    def members(viewer, grade):
+        return {one["node"] for vip in viewer.query("vips") for one in vip.get("checks", []) if "input" in one[grade]}
+
+    def assert_forwards():
+        flow = Flow(lan.client, outside)
+        flow.request()
+        flow.close()
+
+    wait_until(lambda: len(members(old, "good")) == 2, 30, "both members' checks", every=0.5)
+    new.host.run("nft", CLOSED)
+    wait_until(lambda: members(old, "bad") == {new.name}, 30, "the standby's verdict", every=0.5)
+    time.sleep(GRACE + 1)
+    assert old.host.has(VIP)
+    assert_forwards()
+
+    new.host.run("nft", "delete table inet closed")
+    wait_until(lambda: len(members(old, "good")) == 2 and cluster.agreed() is old, 30, "the repair", every=0.5)
+    old.host.run("nft", CLOSED)
+    wait_until(lambda: all(vip["holder"] == new.name for vip in new.query("vips")), 30, "the takeover", every=0.5)
+    assert_forwards()

@@ -46,6 +46,27 @@ extension FirewallSurvey {
     for (number, targets) in Dictionary(grouping: question.targets, by: \.port.port.number) {
       noteProbes(of: number, at: targets, firewall)
     }
+    if let isolation: Isolation = question.isolation { closedVIPs = Self.closedVIPs(in: isolation, firewall) }
+  }
+
+  /// A firewall that admits open connections is in order but for the heartbeats, and probably still serves or forwards.
+  private static func closedVIPs(in isolation: Isolation, _ firewall: Firewall) -> Set<String> {
+    for sender in isolation.senders {
+      for end in isolation.destinations where end.address.family == sender.family {
+        let heartbeat: FirewallPacket = FirewallPacket(
+          hook: .input, interface: isolation.interface, source: sender, destination: end.address,
+          transport: .udp(port: end.port))
+        if firewall.fate(of: heartbeat).mayPass { return [] }
+      }
+    }
+    let closed: [Isolation.Entrance] = isolation.entrances.filter { entrance in
+      var packet: FirewallPacket = FirewallPacket(
+        hook: .input, interface: entrance.interface, source: nil, destination: entrance.address,
+        transport: .tcp(port: ephemeralPort))
+      packet.isEstablished = true
+      return !packet.samples.contains { firewall.fate(of: $0).mayPass }
+    }
+    return Set(closed.map(\.vip))
   }
 
   private mutating func noteProbes(of port: UInt16, at targets: [Target], _ firewall: Firewall) {

@@ -17,10 +17,10 @@ extension NetworkMonitor {
   /// Until the task is cancelled.
   func watchFirewall() async {
     let queue: DispatchQueue = DispatchQueue(label: "firewall")
-    var (schedule, firewall): (FirewallSchedule, Firewall) = (FirewallSchedule(), Firewall([]))
+    var (schedule, firewall): (FirewallSchedule<FirewallVersion>, Firewall) = (FirewallSchedule(), Firewall([]))
     var (uplinks, listingDue): ([String], Instant) = ([], Clock.monotonic)
     var drops: [NodeName: [VIPPort]] = [:]
-    var (isComplete, wasAlone): (Bool, Bool) = (false, false)
+    var isComplete: Bool = false
     var (fenced, fenceDue): ([UnfencedTraffic.VIP], Instant) = ([], Clock.monotonic)
     repeat {
       guard bindsOfVIPs != nil, plan.cluster.isVoter else {
@@ -28,37 +28,33 @@ extension NetworkMonitor {
         unfencedTraffic = nil
         continue
       }
-      let (version, began): (FirewallVersion, Instant) = (
-        await perform(on: queue) { FirewallVersion() }, Clock.monotonic
-      )
+      let now: Instant = Clock.monotonic
       let told: [NodeName: [VIPPort]] = freshReports.compactMapValues { $0.network?.droppedPorts }.filter {
         !$0.value.isEmpty
       }
-      if exchange(&drops, with: told) != told { schedule.hurry(now: began) }
-      // A change of the rules may be the reason why heartbeats have stopped or resumed.
-      let isAlone: Bool = checks.withView { $1.isAlone($0.plan.cluster.node) }
-      if exchange(&wasAlone, with: isAlone) != isAlone {
-        schedule.hurry(now: began)
-        if isAlone { schedule.endPause(now: began) }
-      }
-      let isDue: Bool = schedule.isDue(version, now: began)
-      let isOutdated: Bool = !isDue && schedule.isOutdated(now: began)
-      if ownInterfaces.isDue(for: plan.cluster.vips, now: began) {
+      if exchange(&drops, with: told) != told { schedule.hurry(now: now) }
+      if ownInterfaces.isDue(for: plan.cluster.vips, now: now) {
         ownInterfaces = await perform(on: queue) { [vips = plan.cluster.vips] in
-          OwnInterfaces(readFor: vips, now: began)
+          OwnInterfaces(readFor: vips, now: now)
         }
       }
-      if began >= listingDue, !plan.cluster.vips.with(.bgp).isEmpty {
-        (uplinks, listingDue) = (await perform(on: queue, Self.uplinks), began + Self.listingInterval)
+      if now >= listingDue, !plan.cluster.vips.with(.bgp).isEmpty {
+        (uplinks, listingDue) = (await perform(on: queue, Self.uplinks), now + Self.listingInterval)
       }
       let (question, asked): (FirewallSurvey.Question, FirewallSurvey.Question?) = checks.withView { checks, view in
-        checks.host.isSurveyOutdated = isOutdated
-        return (
-          checks.firewallQuestion(view, uplinks: uplinks, networks: SharedChecks.networks), checks.host.survey?.question
-        )
+        (checks.firewallQuestion(view, uplinks: uplinks, networks: SharedChecks.networks), checks.host.survey?.question)
       }
+      // The version must be later than the question, or rules that have just cut this member off could look unchanged.
+      let (version, began): (FirewallVersion, Instant) = (
+        await perform(on: queue) { FirewallVersion() }, Clock.monotonic
+      )
+      schedule.note(isAlone: question.isolation != nil, now: began)
+      let isDue: Bool = schedule.isDue(
+        version, isExact: version.generation != 0 && !version.hasLegacyTables, now: began)
+      let isOutdated: Bool = !isDue && schedule.isOutdated(now: began)
+      checks.withState { $0.host.isSurveyOutdated = isOutdated }
       let vips: [UnfencedTraffic.VIP] = vipsHarmedByNAT
-      let needsSurvey: Bool = !question.targets.isEmpty || asked != nil
+      let needsSurvey: Bool = !question.targets.isEmpty || question.isolation != nil || asked != nil
       let isFenceDue: Bool = exchange(&fenced, with: vips) != vips || !vips.isEmpty && (isDue || began >= fenceDue)
       guard isFenceDue || needsSurvey && (isDue || asked != question) else { continue }
       if isDue {

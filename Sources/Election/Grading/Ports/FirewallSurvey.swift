@@ -1,6 +1,6 @@
 // The verdicts of this host's firewall rules on the VIPs' clients, and on the probes between the members.
 
-internal import Control
+package import Control
 package import Findings
 package import Primitives
 
@@ -18,6 +18,36 @@ package struct FirewallSurvey: Sendable {
     }
   }
 
+  /// A member that hears nobody asks whether its own rules drop all input.
+  package struct Isolation: Equatable, Sendable {
+    package struct Entrance: Equatable, Sendable {
+      package let vip: String
+      package let interface: String
+      package let address: IPAddress
+    }
+
+    /// The heartbeats of `senders` would arrive on this interface, at one of `destinations`.
+    package let interface: String
+    package let senders: [IPAddress]
+    package let destinations: [Endpoint]
+    package let entrances: [Entrance]
+
+    /// Nil without another member.
+    package init?(_ cluster: ElectorConfiguration) {
+      let peers: [MemberConfiguration] = cluster.members.filter { $0.name != cluster.node }
+      guard !peers.isEmpty, let first: String = cluster.interfaces.first,
+        let own: IPAddress = cluster.members.first(where: { $0.name == cluster.node })?.address
+      else { return nil }
+      (interface, senders) = (first, peers.map(\.address))
+      destinations =
+        [Endpoint(address: own, port: cluster.group.port)] + (cluster.transport == .multicast ? [cluster.group] : [])
+      // Such a firewall ends a member's BGP sessions by itself.
+      entrances = cluster.vips.filter { $0.announcement != .bgp }.compactMap { vip in
+        vip.addresses.first.map { Entrance(vip: vip.name, interface: vip.interface, address: $0.address) }
+      }
+    }
+  }
+
   package struct Question: Equatable, Sendable {
     package var targets: [Target] = []
     /// The probes use this interface, between `own` and `peers`.
@@ -25,6 +55,7 @@ package struct FirewallSurvey: Sendable {
     package var own: [IPAddress] = []
     package var peers: [NodeName: IPAddress] = [:]
     package var clients: Set<FailingClient> = []
+    package var isolation: Isolation?
 
     package init() {}
   }
@@ -43,6 +74,8 @@ package struct FirewallSurvey: Sendable {
   package var unsurePorts: Set<UInt16> = []
   /// By peer: the rules may drop this node's probe of these, or the reply.
   package var unaskablePorts: [NodeName: Set<UInt16>] = [:]
+  /// The rules surely drop the heartbeats, and at these VIPs even the packets of open connections to an arbitrary port.
+  package var closedVIPs: Set<String> = []
 
   package init(_ question: Question) { self.question = question }
 

@@ -30,6 +30,7 @@ struct ChecksAgent {
   private var readAt: Int? = 0
   private var read: ChecksWorld
   private var wasAlone: Bool = false
+  private var stalledUntil: Int = 0
   private var lastView: CheckView?
 
   init(_ host: Int, among names: [NodeName], _ story: ChecksStory, random: inout SeededRandom) {
@@ -77,7 +78,7 @@ struct ChecksAgent {
   /// A client's attempt at the VIP has reached this member.
   mutating func observe(_ fate: ChecksWorld.Fate, of source: IPAddress, at port: ChecksStory.Port, _ story: ChecksStory)
   {
-    guard fate != .unseen else { return }
+    guard fate != .unseen, !story.isGateway else { return }
     let vip: IPAddress = story.vipAddress
     if fate != .dropped, checks.watchedPlaces.contains(WatchedPlace(vip, isUDP: port == .udp)) {
       arrivals.attempts.append((source, WatchedPort(vip, port.transport)))
@@ -120,7 +121,12 @@ struct ChecksAgent {
 
   private mutating func readRules(_ view: CheckView, _ world: ChecksWorld) {
     let isAlone: Bool = view.isAlone(checks.plan.cluster.node)
-    let isDue: Bool = exchange(&wasAlone, with: isAlone) != isAlone || round >= readAt ?? .max
+    if exchange(&wasAlone, with: isAlone) != isAlone {
+      readAt = round
+      if isAlone, world.outage != nil { stalledUntil = round + world.story.readDelay }
+    }
+    guard round >= stalledUntil else { return }
+    let isDue: Bool = round >= readAt ?? .max
     if isDue { (read, readAt) = (world, nil) }
     let question: FirewallSurvey.Question = checks.firewallQuestion(view, uplinks: []) { _ in [] }
     guard isDue || checks.host.survey?.question != question else { return }
@@ -147,6 +153,7 @@ struct ChecksAgent {
         survey.unaskablePorts[peer, default: []].insert(target.port.number)
       }
     }
+    if read.has(.dropsAll, host) { survey.closedVIPs = Set(question.isolation?.entrances.map(\.vip) ?? []) }
     (checks.host.survey, checks.host.knowsAllRules) = (survey, true)
   }
 
@@ -203,7 +210,7 @@ extension ChecksStory {
   private static let scannerNumbers: ClosedRange<Int> = 200...202
 
   var vipAddress: IPAddress { ChecksAgent.address(100, onSecond: isGroup) }
-  var ports: [Port] { [.web] + (hasHelper ? [.helper] : []) + (datagrams == .none ? [] : [.udp]) }
+  var ports: [Port] { isGateway ? [] : [.web] + (hasHelper ? [.helper] : []) + (datagrams == .none ? [] : [.udp]) }
   var scanners: [IPAddress] { hasScanners ? Self.scannerNumbers.map(Self.address(ofClient:)) : [] }
 
   static func address(ofClient number: Int) -> IPAddress { IPAddress(v4: 0xcb00_7101 + UInt32(number)) }

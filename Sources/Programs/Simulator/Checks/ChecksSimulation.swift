@@ -16,7 +16,7 @@ package struct ChecksFault: CaseIterable, LosslessStringConvertible, Sendable {
   }
 
   let row: Evidence
-  /// The row, on any member, makes the holder hand over. Otherwise it hides the faults of its member's ports and clients.
+  /// The row, on any member, makes the holder hand over. Otherwise it hides the faults of its member's ports, clients and input.
   let isNeedless: Bool
 
   package var description: String { "\(isNeedless ? "needless" : "missed")-\(row)" }
@@ -242,7 +242,7 @@ package struct ChecksSimulation: ~Copyable {
 
   private func plant(_ fault: ChecksFault, into results: inout CheckResults, of host: Int) {
     if !fault.isNeedless {
-      if rows[host].contains(fault.row) { results.bad.subtract(.access) }
+      if rows[host].contains(fault.row) { results.bad.subtract([.access, .input]) }
     } else if rows.contains(where: { $0.contains(fault.row) }) {
       results = host == oracle.holder ? CheckResults(bad: .ports) : CheckResults(good: .ports)
     }

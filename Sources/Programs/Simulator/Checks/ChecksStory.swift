@@ -38,10 +38,14 @@ struct ChecksStory: Sendable {
   /// The gateway lies on the second network, so the first has no neighbour but the members.
   let hasOuterGateway: Bool
   /// The VIP requires its ports. Otherwise the members learn the web port from its clients.
-  let namesPorts: Bool
-  let hasHelper: Bool
-  let datagrams: Datagrams
-  let clientCount: Int
+  private(set) var namesPorts: Bool
+  /// The holder only forwards its clients' packets, so the members know no port and see no client.
+  private(set) var isGateway: Bool = false
+  private(set) var hasHelper: Bool
+  private(set) var datagrams: Datagrams
+  private(set) var clientCount: Int
+  /// On a busy machine, a member that has lost all others reads its rules so many seconds late.
+  private(set) var readDelay: Int = 0
   let interlude: Interlude
   private(set) var rules: [Rule] = []
   private(set) var outage: (kind: Outage, member: Int, isLate: Bool)?
@@ -70,6 +74,13 @@ struct ChecksStory: Sendable {
         rules.append(rule)
       }
     }
+    guard rules.isEmpty else { return }
+    // These draws use a copy, so they shift no other draw of the history.
+    var variant: SeededRandom = random
+    if variant.chance(1, in: 3) {
+      (isGateway, self.namesPorts, hasHelper, datagrams, clientCount) = (true, false, false, .none, 1)
+    }
+    if variant.chance(1, in: 3) { readDelay = 8 }
   }
 
   /// Three hosts knock at the helper's port of the first holder, once that is closed to them. Without other clients, nothing could
@@ -84,6 +95,7 @@ struct ChecksStory: Sendable {
     return
       "\"members\": \(memberCount), \"group\": \(isGroup), \"outer\": \(hasOuterGateway), \"named\": \(namesPorts), \"helper\": \(hasHelper), "
       + "\"datagrams\": \"\(datagrams)\", \"clients\": \(clientCount), \"scanners\": \(hasScanners), "
+      + "\"gateway\": \(isGateway), \"readDelay\": \(readDelay), "
       + "\"interlude\": \"\(interlude)\", \"rules\": [\(listed.joined(separator: ", "))], "
       + "\"outage\": \(outage.map { "[\"\($0.kind)\", \($0.member), \($0.isLate)]" } ?? "null")"
   }
