@@ -24,13 +24,21 @@ package enum ServedFile {
   package static func isForbidden(_ result: Int32) -> Bool { result == -EACCES || result == -EPERM }
 
   package static func kind(_ raw: Int32) -> Kind {
-    var byteCount: Int64 = 0
-    var (second, nanosecond): (Int64, Int64) = (0, 0)
-    switch afloat_file_version(raw, &byteCount, &second, &nanosecond) {
-    case 0: return .file(byteCount: byteCount, modifiedSecond: second, modifiedNanosecond: nanosecond)
-    case 1: return .folder
-    default: return .other
+    var state = afloat_file_state()
+    return kind(raw, &state)
+  }
+
+  static func kind(_ raw: Int32, _ state: inout afloat_file_state) -> Kind {
+    switch afloat_file_status(raw, &state) {
+    case 0: kind(of: state)
+    case 1: .folder
+    default: .other
     }
+  }
+
+  static func kind(of state: afloat_file_state) -> Kind {
+    .file(
+      byteCount: state.byte_count, modifiedSecond: state.modified_second, modifiedNanosecond: state.modified_nanosecond)
   }
 
   /// Bytes read that were in memory, 0 at the end, or a negative error number.

@@ -49,6 +49,11 @@ package enum StreamSocket {
     afloat_send(raw, bytes, count, 0)
   }
 
+  /// As `send`, but the bytes wait for the next ones, for 200 ms at most, and share their packet.
+  package static func sendStart(_ raw: Int32, _ bytes: UnsafePointer<UInt8>, _ count: Int) -> Int {
+    afloat_send(raw, bytes, count, Int32(MSG_MORE))
+  }
+
   /// A non-blocking, close-on-exec connection from the listener's queue and its peer, or a negative error number.
   package static func accept(_ listener: Int32, _ peer: inout SocketAddress) -> Int32 {
     while true {
@@ -130,6 +135,15 @@ package enum StreamSocket {
   package static func limitUnsent(_ raw: Int32, to byteCount: Int32) {
     var value = byteCount
     setsockopt(raw, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &value, socklen_t(MemoryLayout<Int32>.size))
+  }
+
+  /// The kernel offers the peer a window of `byteCount` bytes at most, and stops enlarging the receive buffer. Nil ends both.
+  /// Before Linux 5.14 the buffer cannot be locked, and the window widens again whenever the buffer grows.
+  package static func limitReceiveWindow(_ raw: Int32, to byteCount: Int32?) {
+    let (bufferLockOption, receiveBufferLock): (Int32, Int32) = (72, 2)  // SO_BUF_LOCK, SOCK_RCVBUF_LOCK
+    var (locks, window) = (byteCount == nil ? 0 : receiveBufferLock, byteCount ?? 1 << 30)
+    setsockopt(raw, SOL_SOCKET, bufferLockOption, &locks, socklen_t(MemoryLayout<Int32>.size))
+    setsockopt(raw, Int32(IPPROTO_TCP), TCP_WINDOW_CLAMP, &window, socklen_t(MemoryLayout<Int32>.size))
   }
 
   /// TCP keepalive: after `seconds` without a packet the other side is asked whether it is there, four times within as long again.

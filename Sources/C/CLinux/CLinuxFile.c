@@ -11,6 +11,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -52,15 +53,43 @@ int afloat_open_beneath(const char *root, const char *path) {
   return file >= 0 ? file : -code;
 }
 
-int afloat_file_version(int file, int64_t *byte_count, int64_t *modified_second, int64_t *modified_nanosecond) {
+int afloat_file_status(int file, struct afloat_file_state *state) {
   struct stat status;
   if (fstat(file, &status) != 0) return -errno;
   if (S_ISDIR(status.st_mode)) return 1;
   if (!S_ISREG(status.st_mode)) return -EINVAL;
-  *byte_count = status.st_size;
-  *modified_second = status.st_mtim.tv_sec;
-  *modified_nanosecond = status.st_mtim.tv_nsec;
+  *state = (struct afloat_file_state){
+      .device = status.st_dev, .inode = status.st_ino, .byte_count = status.st_size,
+      .modified_second = status.st_mtim.tv_sec, .modified_nanosecond = status.st_mtim.tv_nsec,
+      .changed_second = status.st_ctim.tv_sec, .changed_nanosecond = status.st_ctim.tv_nsec,
+      .mode = status.st_mode, .user = status.st_uid, .group = status.st_gid,
+  };
   return 0;
+}
+
+// A network file system asks its server, as it does when a file is opened.
+static int status_of_name(const char *name, struct statx *status) {
+  return statx(AT_FDCWD, name, AT_SYMLINK_NOFOLLOW | AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, status);
+}
+
+int afloat_is_same_file(const char *root, const char *path, const struct afloat_file_state *known) {
+  char whole[PATH_MAX];
+  size_t root_count = strlen(root), path_count = strlen(path);
+  if (root_count + path_count + 2 > sizeof whole) return 0;
+  memcpy(whole, root, root_count);
+  whole[root_count] = '/';
+  char *name = memcpy(whole + root_count + 1, path, path_count + 1);
+  struct statx status;
+  for (char *end; (end = strchr(name, '/')) != NULL; name = end + 1) {
+    *end = 0;
+    if (end == name || strcmp(name, "..") == 0 || status_of_name(whole, &status) != 0 || !S_ISDIR(status.stx_mode)) return 0;
+    *end = '/';
+  }
+  return status_of_name(whole, &status) == 0 && status.stx_ino == known->inode &&
+         makedev(status.stx_dev_major, status.stx_dev_minor) == known->device && (int64_t)status.stx_size == known->byte_count &&
+         status.stx_mtime.tv_sec == known->modified_second && status.stx_mtime.tv_nsec == known->modified_nanosecond &&
+         status.stx_ctime.tv_sec == known->changed_second && status.stx_ctime.tv_nsec == known->changed_nanosecond &&
+         status.stx_mode == known->mode && status.stx_uid == known->user && status.stx_gid == known->group;
 }
 
 ssize_t afloat_read_cached(int file, void *bytes, size_t room, int64_t offset) {
