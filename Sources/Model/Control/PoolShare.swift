@@ -1,6 +1,6 @@
 // A pool's part of the clients of a route.
 
-package struct PoolShare: Codable, Equatable, Sendable, CustomStringConvertible {
+package struct PoolShare: Codable, Hashable, Sendable, CustomStringConvertible {
   package var pool: String
   /// In hundredths of a percent.
   package var weight: Int

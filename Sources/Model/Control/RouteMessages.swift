@@ -28,8 +28,8 @@ package struct FieldEdits: Codable, Equatable, Sendable {
 
 package struct RouteConfiguration: Codable, Equatable, Sendable {
   /// Every list that is not empty has to have an entry that fits.
-  package struct Match: Codable, Equatable, Sendable {
-    package struct Field: Codable, Equatable, Sendable {
+  package struct Match: Codable, Hashable, Sendable {
+    package struct Field: Codable, Hashable, Sendable {
       package var name: String
       /// Empty: it only has to be there.
       package var values: [String]
@@ -169,16 +169,22 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
 }
 
 extension ListenerConfiguration {
-  /// Whether the route is an access rule although it only redirects, or responds without 4xx. It names the admitted clients
+  /// The routes that are access rules although they only redirect, or respond without 4xx. Each names the admitted clients
   /// under `not`, or an earlier route serves them the same requests.
-  package func divertsStrangers(_ route: RouteConfiguration) -> Bool {
-    guard !route.protects, !route.servesContent else { return false }
-    if route.exception.testsSource || route.exception.clientCertificate != nil { return true }
-    return routes.prefix(while: { $0.name != route.name }).contains { earlier in
-      var anyClient: RouteConfiguration.Match = earlier.match
-      (anyClient.sources, anyClient.sourceFiles, anyClient.clientCertificate) = ([], [], nil)
-      return earlier.servesContent && anyClient != earlier.match && anyClient == route.match
+  package var placesDivertingStrangers: Set<Int> {
+    var (places, served): (Set<Int>, Set<RouteConfiguration.Match>) = ([], [])
+    for (place, route) in routes.enumerated() {
+      if route.servesContent {
+        var anyClient: RouteConfiguration.Match = route.match
+        (anyClient.sources, anyClient.sourceFiles, anyClient.clientCertificate) = ([], [], nil)
+        if anyClient != route.match { served.insert(anyClient) }
+      } else if !route.protects,
+        route.exception.testsSource || route.exception.clientCertificate != nil || served.contains(route.match)
+      {
+        places.insert(place)
+      }
     }
+    return places
   }
 }
 

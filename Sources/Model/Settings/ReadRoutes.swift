@@ -5,7 +5,7 @@ import Primitives
 import Templates
 
 extension Reader {
-  static let maximumRoutes = 256
+  static let maximumRoutes = 4096
   private static let routeShape = "{match: {host: www.example.org}, pool: app}"
   private static let actions = ["pool", "redirect", "respond", "static", "split"]
   private static let routeKeys = Keys(

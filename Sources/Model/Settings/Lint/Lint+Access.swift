@@ -16,6 +16,7 @@ extension Lint {
     let listener: ListenerConfiguration = written.refusingStrangers
     position = references.listenerPositions[listener.name] ?? position
     subject = "forwarded"
+    lookup = RouteLookup(listener.routes)
     reviewTrust(of: listener)
     for (place, route) in listener.routes.enumerated() {
       position = references.routePositions[route.name] ?? position
@@ -125,7 +126,7 @@ extension Lint {
   private mutating func reviewConditions(at place: Int, of listener: ListenerConfiguration) {
     let route = listener.routes[place]
     let owner = "route \(route.name)"
-    let guards = guardsContent(at: place, of: listener)
+    var guards: Bool { guardsContent(at: place, of: listener) }
     for (match, isNegated) in [(route.match, false), (route.exception, true)] {
       var all = misreadings(in: match, of: listener) + misreadHeaders(in: match, isNegated: isNegated, of: listener)
       var chosen = headersOfClients(in: match, isNegated: isNegated, of: listener)
@@ -206,9 +207,10 @@ extension Lint {
   // MARK: The order of routes
 
   private mutating func reviewOrder(at place: Int, of listener: ListenerConfiguration) {
-    let (route, earlier) = (listener.routes[place], listener.routes[..<place])
+    let route = listener.routes[place]
     func taker(of match: Match, by coverage: MatchCoverage) -> RouteConfiguration? {
-      earlier.first { coverage.takesAll($0, of: match, except: route.exception) }
+      lookup.wider(than: match, before: place, coverage).lazy.map { listener.routes[$0] }
+        .first { coverage.takesAll($0, of: match, except: route.exception) }
     }
     if let other = taker(of: route.match, by: coverage) {
       hiddenRoutes.insert(route.name)
@@ -217,7 +219,7 @@ extension Lint {
           + "(move \(route.name) above \(other.name))",
         exposing: exposes(at: place, to: other, of: listener) ? listener : nil)
     }
-    guard earlier.contains(where: { $0.admitsMore(than: route) }) else { return }
+    guard route.protects else { return }
     let lists: [(key: String, path: WritableKeyPath<Match, [String]>)] = [
       ("host", \.hosts), ("path", \.paths), ("path_prefix", \.pathPrefixes), ("path_regex", \.pathPatterns),
       ("method", \.methods),

@@ -9,11 +9,14 @@ extension Lint {
     let routes: [RouteConfiguration] = listener.routes
     for (place, route) in routes.enumerated()
     where route.servesContent && route.auth == nil && !references.exemptRoutes.contains(route.name) {
-      let rule: RouteConfiguration? = routes[(place + 1)...].first { rule in
-        guard rule.protects, !hiddenRoutes.contains(rule.name), let shared = coverage.overlap(of: route, with: rule)
+      let rules: [Int] = lookup.rules(sharingHostWith: route.match, behind: place)
+      let rule: RouteConfiguration? = rules.lazy.map { routes[$0] }.first { rule in
+        guard !hiddenRoutes.contains(rule.name), let shared = coverage.overlap(of: route, with: rule)
         else { return false }
         return !Self.isEvident(route, before: rule, coverage)
-          && !routes[..<place].contains { coverage.takesAll($0, of: shared, except: rule.exception) }
+          && !lookup.wider(than: shared, before: place, coverage).contains {
+            coverage.takesAll(routes[$0], of: shared, except: rule.exception)
+          }
       }
       guard let rule, !coverage.isExhausted else { continue }
       position = references.routePositions[route.name] ?? position

@@ -26,8 +26,9 @@ extension Lint {
     (anyClient.sourceFiles, anyClient.peerFiles) = ([], [])
     guard anyClient != route.match, route.auth == nil || !anyClient.isEmpty, route.onlyLeads(to: listener.pool),
       route.match.sources.allSatisfy({ $0.length > 0 }),
-      !listener.routes[..<place].contains(where: { coverage.takesAll($0, of: route.match, except: route.exception) }),
-      !listener.routes[..<place].contains(where: { $0.protects && coverage.covers($0.match, anyClient) }),
+      case let earlier = lookup.wider(than: anyClient, before: place, coverage).map({ listener.routes[$0] }),
+      !earlier.contains(where: { coverage.takesAll($0, of: route.match, except: route.exception) }),
+      !earlier.contains(where: { $0.protects && coverage.covers($0.match, anyClient) }),
       !listener.routes[(place + 1)...].contains(where: { coverage.mayOverlap(route.match, $0.match) })
     else { return }
     let remedy: String =

@@ -23,6 +23,8 @@ struct Lint {
   let pools: [PoolConfiguration]
   /// The names of the routes that have a finding about their order.
   var hiddenRoutes: Set<String> = []
+  /// Of the routes of the listener under review.
+  var lookup: RouteLookup = RouteLookup([])
   /// Of the listener, route or address list under review.
   var position: Position = Position(line: 1, column: 1)
   /// See `VoidAccessRule.subject`.

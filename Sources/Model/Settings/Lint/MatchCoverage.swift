@@ -154,6 +154,15 @@ final class MatchCoverage {
     return bounds
   }
 
+  /// A route that covers the match takes one of these paths, or the paths that begin with it.
+  func firstPaths(of match: Match) -> [String] {
+    bounds(of: match).map {
+      switch $0[0] {
+      case .exact(let path), .starting(let path): path
+      }
+    }
+  }
+
   private func mayOverlap(_ first: [Paths], _ second: [Paths]) -> Bool {
     first.contains { one in
       second.contains { other in

@@ -30,7 +30,7 @@ extension ListenerConfiguration {
   /// With 403 in place of each route that diverts strangers, so that every finding treats both alike.
   var refusingStrangers: ListenerConfiguration {
     var listener: ListenerConfiguration = self
-    for (place, route) in routes.enumerated() where divertsStrangers(route) {
+    for place in placesDivertingStrangers {
       listener.routes[place].action = .respond(status: 403, body: "", fields: [])
     }
     return listener

@@ -57,6 +57,8 @@ struct RouteRecord {
   var protects = false
   /// It has `auth`, or responds with 401 or 403. A 404 may only hide one name of a public file.
   var restrictsAccess = false
+  /// An earlier route restricts access.
+  var followsRestriction = false
   /// It refuses certain paths with 4xx, or diverts strangers from them. A 410 only says that a page is gone.
   var deniesPaths: Bool = false
   var allowList: AllowList?
@@ -98,12 +100,18 @@ struct RouteBuilder {
     _ listener: ListenerConfiguration, slots: [Int]
   ) throws(BalancerFault) -> UnsafeBufferPointer<RouteRecord> {
     var records: [RouteRecord] = []
-    for (route, slot) in zip(listener.routes, slots) { records.append(try record(route, slot, listener)) }
+    let (diverting, allowLists) = (listener.placesDivertingStrangers, listener.allowLists)
+    for (place, route) in listener.routes.enumerated() {
+      var record = try record(route, slots[place], listener, divertsStrangers: diverting.contains(place))
+      record.allowList = allowLists[place]
+      record.followsRestriction = records.last.map { $0.restrictsAccess || $0.followsRestriction } ?? false
+      records.append(record)
+    }
     return memory.keep(records)
   }
 
   private func record(
-    _ route: RouteConfiguration, _ slot: Int, _ listener: ListenerConfiguration
+    _ route: RouteConfiguration, _ slot: Int, _ listener: ListenerConfiguration, divertsStrangers: Bool
   ) throws(BalancerFault) -> RouteRecord {
     var record = RouteRecord(
       name: memory.text(route.name), identity: route.identity, slot: Int32(slot),
@@ -141,8 +149,7 @@ struct RouteBuilder {
       record.restrictsAccess = status == 401 || status == 403 || status == 503 && route.protects
     }
     record.protects = route.protects
-    if listener.divertsStrangers(route) { (record.protects, record.deniesPaths) = (true, route.testsPath) }
-    record.allowList = listener.allowList(of: route)
+    if divertsStrangers { (record.protects, record.deniesPaths) = (true, route.testsPath) }
     if route.auth != nil { record.restrictsAccess = true }
     record.guardsByHeader = route.match.testsHeader && record.protects
     record.exceptsByHeader = route.exception.testsHeader

@@ -24,6 +24,7 @@ struct ListenerRecord {
   /// Slot of the pool for what no route takes; `nobody`: 404.
   var pool = PoolSlot(0)
   var routes = UnsafeBufferPointer<RouteRecord>(start: nil, count: 0)
+  var routeIndex = RouteIndex()
   var requestOptions = RequestOptions()
   var headLimits = HeadLimits()
   /// Ticks.
@@ -201,6 +202,8 @@ final class RecordMemory {
 
   /// With a zero behind it, which its count leaves out.
   func terminated(_ text: String) -> Text { Text(rebasing: self.text(text + "\0")[..<text.utf8.count]) }
+
+  func index(_ matches: [RouteMatch]) -> RouteIndex { RouteIndex(matches) { (keep($0), keep($1)) } }
 
   func object<Object: AnyObject>(_ object: Object) -> Unmanaged<Object> {
     objects.append(object)

@@ -24,7 +24,7 @@ struct SnapshotMaker {
   // Slots that exist at once, removed ones that are still used included. Beyond it a configuration is refused.
   static let listenerCapacity = 1 << 12
   static let poolCapacity = 1 << 14
-  static let routeCapacity = 1 << 14
+  static let routeCapacity = 1 << 15
   static let serverCapacity = 1 << 17
 
   private struct Entry<Record, Part> {

@@ -195,9 +195,10 @@ final class ListenerPart {
     let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)
     let streams = HTTP2Session.Terms(
       streamCount: limits.streams, headByteCount: headByteCount)
+    let routes = try builder.records(listener, slots: source.routeSlots)
     record = ListenerRecord(
       isHTTP: listener.mode == .http, pool: pool,
-      routes: try builder.records(listener, slots: source.routeSlots),
+      routes: routes, routeIndex: memory.index(routes.map(\.match)),
       requestOptions: options,
       headLimits: HeadLimits(
         headByteCount: headByteCount, fieldCount: min(max(limits.headerCount, 1), 10_000),

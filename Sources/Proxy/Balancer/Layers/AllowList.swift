@@ -16,7 +16,13 @@ enum AllowList {
 }
 
 extension ListenerConfiguration {
-  func allowList(of route: RouteConfiguration) -> AllowList? {
+  /// The part of each route.
+  var allowLists: [AllowList?] {
+    let hasDefault: Bool = !pool.isEmpty || routes.contains { $0.match.isEmpty && $0.exception.isEmpty }
+    return routes.map { allowList(of: $0, hasDefault: hasDefault) }
+  }
+
+  private func allowList(of route: RouteConfiguration, hasDefault: Bool) -> AllowList? {
     let refuses: Bool = route.protects || !route.servesContent && !route.exception.isEmpty
     let clients: RouteConfiguration.Match = refuses ? route.exception : route.match
     let hasAddresses: Bool = !clients.sourceFiles.isEmpty || clients.sources.contains { $0.length > 0 }
@@ -24,7 +30,6 @@ extension ListenerConfiguration {
     let namesVisitors: Bool = hasAddresses && (forwardedClient != nil || !proxyBinds.isEmpty)
     guard namesVisitors || route.testsPath && (hasAddresses || clients.clientCertificate != nil) else { return nil }
     if refuses { return .refusesOthers }
-    let hasDefault: Bool = !pool.isEmpty || routes.contains { $0.match.isEmpty && $0.exception.isEmpty }
     return hasDefault ? .servesListed : .servesOnlyListed
   }
 }

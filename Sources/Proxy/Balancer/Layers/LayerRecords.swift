@@ -25,6 +25,7 @@ struct ListenerLayers {
   let matchesCertificates: Bool
   /// Each route's match for the paths of `PathReading`; empty unless a spelling could evade an access rule or a rate limit.
   let lenientMatches: UnsafeBufferPointer<RouteMatch>
+  let lenientIndex: RouteIndex
   /// A spelling could evade an access rule, or a rate limit.
   let protects: Bool
   let limitsRates: Bool

@@ -26,9 +26,10 @@ extension RouteBuilder {
     // Where no route reads the path or the host, all spellings take the same route.
     let readsTarget: Bool = listener.routes.contains { $0.testsPath || !($0.match.hosts + $0.exception.hosts).isEmpty }
     let protects: Bool =
-      !auths.isEmpty || readsTarget && listener.routes.contains { $0.protects || listener.divertsStrangers($0) }
+      !auths.isEmpty
+      || readsTarget && (listener.routes.contains(where: \.protects) || !listener.placesDivertingStrangers.isEmpty)
     let limits: Bool = readsTarget && listener.routes.contains { $0.rateLimit != nil }
-    let hasAllowList: Bool = listener.routes.contains { listener.allowList(of: $0) != nil }
+    let hasAllowList: Bool = listener.allowLists.contains { $0 != nil }
     guard
       protects || limits || hasAllowList || matchesCertificates || listener.compresses || readsForwarded
         || cache != nil
@@ -52,7 +53,8 @@ extension RouteBuilder {
       signInPools: memory.keep(try signInPools(of: listener).map(slot)),
       compression: listener.compress.map(rule), compresses: listener.compresses,
       matchesCertificates: matchesCertificates,
-      lenientMatches: memory.keep(matches), protects: protects, limitsRates: limits, hasAllowList: hasAllowList,
+      lenientMatches: memory.keep(matches), lenientIndex: memory.index(matches),
+      protects: protects, limitsRates: limits, hasAllowList: hasAllowList,
       cache: cache)
     return memory.keep([layers]).baseAddress
   }

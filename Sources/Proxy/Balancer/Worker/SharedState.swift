@@ -140,7 +140,7 @@ struct WorkerCounters: @unchecked Sendable {
     // A cache line of its own.
     turns = UnsafeMutableRawPointer.allocate(byteCount: 64, alignment: 64).bindMemory(to: Counter.self, capacity: 1)
     turns.initialize(to: Counter())
-    routes = .allocate(capacity: SnapshotMaker.routeCapacity)
+    routes = ZeroPages.allocate(SnapshotMaker.routeCapacity)
   }
 
   func sampler(route: Int, side: Int) -> UnsafeMutablePointer<ResponseSampler> {
@@ -160,7 +160,10 @@ struct WorkerCounters: @unchecked Sendable {
     (pools + pool).initialize(to: PoolCounters())
     poolTraffic.prepare(pool)
   }
-  func zero(route: Int) { (routes + route).initialize(to: RouteCounters()) }
+  /// New slots are zero already. A route without requests costs this worker no memory.
+  func zero(route: Int) {
+    if routes[route].requests.current > 0 { (routes + route).initialize(to: RouteCounters()) }
+  }
 }
 
 /// Shared by all workers; by slot, as `WorkerCounters`.

@@ -124,10 +124,11 @@ struct TrialWatch: Sendable {
   private static func changedStaticRoutes(
     _ place: ApplyPlace, _ before: Configuration, _ next: Configuration?, files: [String]
   ) -> Set<String> {
-    let (old, new) = (before.listeners.flatMap(\.routes), next?.listeners.flatMap(\.routes) ?? [])
+    let old = Dictionary(grouping: before.listeners.flatMap(\.routes), by: \.name)
+    let new = Dictionary(grouping: next?.listeners.flatMap(\.routes) ?? [], by: \.name)
     let changed = (next?.staticRoutes ?? []).filter { name, root in
       let prefix = place.directory.name(of: root).map { $0 + "/" }
-      let (earlier, route) = (old.first { $0.name == name }, new.first { $0.name == name })
+      let (earlier, route) = (old[name]?.first, new[name]?.first)
       // A route's statistics do not tell a 404 from the 401 that a new sign-in or password is meant to cause.
       if let auth = route?.auth {
         let passwords = auth.passwords.flatMap { place.directory.name(of: $0.path) }

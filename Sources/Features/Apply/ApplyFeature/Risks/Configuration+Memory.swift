@@ -16,9 +16,9 @@ extension Configuration {
       } else if !listener.securityHeaders.isSubset(of: old?.securityHeaders ?? []) {
         stored.append("the header Strict-Transport-Security")
       }
+      let known = Dictionary(grouping: old?.routes ?? [], by: \.match)
       let new: [RouteConfiguration] = listener.routes.filter { route in
-        route.isPermanentRedirect
-          && old?.routes.contains { $0.action == route.action && $0.match == route.match } != true
+        route.isPermanentRedirect && known[route.match]?.contains { $0.action == route.action } != true
       }
       if !new.isEmpty {
         let time: String =
