@@ -81,6 +81,17 @@ struct SlabTests {
     #expect(slab.take() == Handle(1) && slab[Handle(1)].pointee.value == 7)
   }
 
+  @Test func `a slab grows without moving its places`() {
+    var slab = Slab(capacity: 100_000, usableCount: 1, blank: Item())
+    defer { slab.deallocate() }
+    let first = slab[slab.take()]
+    first.pointee.value = 9
+    let (beyond, hasGrown) = (slab.take(), slab.grow(to: 5_000))
+    let taken = (0..<6_000).count { _ in slab.take().exists }
+    #expect(!beyond.exists && hasGrown && taken == 4_999)
+    #expect(slab[Handle(0)] == first && first.pointee.value == 9)
+  }
+
   @Test func `a token of a former holder is recognised`() {
     var slab = Slab(capacity: 1, blank: Item())
     defer { slab.deallocate() }

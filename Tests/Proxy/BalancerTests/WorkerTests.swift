@@ -24,7 +24,7 @@ private final class Rig {
     (self.web, self.tcp, serverSocket) = (web.endpoint, tcp.endpoint, server.raw)
     var plane = try DataPlane(Self.configuration(web: web.endpoint, tcp: tcp.endpoint, server: server.endpoint))
     var registry = ServerRegistry(now: Clock.monotonic, seed: 1)
-    let seed = try plane.start(sockets: [web.raw, tcp.raw], descriptorLimit: 1_024, registry: &registry).seeds[0]
+    let seed = try plane.start(sockets: [web.raw, tcp.raw], descriptorLimit: 1_024, registry: &registry)[0]
     let page = try ProgressPage()
     var worker = Worker(seed, progress: page.counter(of: 0), poller: try Poller(capacity: 64))
     try worker.open(seed.first)

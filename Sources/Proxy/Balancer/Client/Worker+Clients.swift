@@ -1,5 +1,6 @@
 // Clients' connections: accepted, woken by events. Worker+Closing.swift has their end.
 
+internal import Control
 internal import HTTP1
 internal import HTTP2
 internal import Kernel
@@ -31,7 +32,10 @@ extension Worker {
       let raw = StreamSocket.accept(listening[place].raw, &peer)
       if raw < 0 {
         // Out of descriptors: the connection stays in the queue; idle ones are given up so that it has a chance.
-        if StreamSocket.isOutOfDescriptors(raw) { giveUpIdle() }
+        if StreamSocket.isOutOfDescriptors(raw) {
+          shared.shortages.note(.descriptors, now: now)
+          giveUpIdle()
+        }
         return Int(raw) == StreamSocket.wouldBlock
       }
       admit(raw, peer, listening[place])
@@ -49,11 +53,13 @@ extension Worker {
     var refusal: StaticString?
     if open > record.maximumConnections {
       refusal = "this listener has reached its connection limit"
+      shared.shortages.note(.listenerConnections, slot: Int(listener), limit: record.maximumConnections, now: now)
     } else if limit > 0 && !shared.sources.admit(address, listener: listener, limit: limit) {
       refusal = "your address has reached its connection limit"
     }
     let index = refusal == nil ? takeConnectionPlace() : .nobody
     if !index.exists {
+      if refusal == nil { shared.shortages.note(.threadConnections, limit: connectionCapacity, now: now) }
       if refusal == nil && limit > 0 { shared.sources.release(address, listener: listener) }
       refuse(
         raw, peer, listener, record.isHTTP && !place.use.endsTLS,

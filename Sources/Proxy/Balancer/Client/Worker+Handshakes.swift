@@ -69,7 +69,7 @@ extension Worker {
       }
     } while handshakesWait && Clock.monotonic < end
     // Clients that have left must not pile up behind those that wait.
-    if waitingHellos.count > 2 * clients.capacity {
+    if waitingHellos.count > 2 * clients.usableCount {
       waitingHellos.removeAll { [clients] in !$0.token.isFor(clients[$0.token.client].pointee.generation) }
     }
   }

@@ -83,7 +83,7 @@ extension Worker {
   private static func isShort(used: Int, of limit: Int) -> Bool { (limit - used) * reserveShare < limit }
 
   private var connectionsAreShort: Bool { Self.isShort(used: clients.usedCount - streamCount, of: connectionCapacity) }
-  private var streamsAreShort: Bool { Self.isShort(used: streamCount, of: clients.capacity - connectionCapacity) }
+  private var streamsAreShort: Bool { Self.isShort(used: streamCount, of: streamCapacity) }
 
   private func isShort(listener: Int) -> Bool {
     Self.isShort(

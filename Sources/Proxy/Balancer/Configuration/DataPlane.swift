@@ -11,8 +11,6 @@ internal import TLS
 struct DataPlane {
   /// Configurations that not all workers have taken over. Beyond it a worker is stuck, and another one is refused.
   private static let maximumOutstanding = 16
-  /// Descriptors that are not connections.
-  private static let ownDescriptors = 512
   /// Between two looks for slots that are not used any more.
   private static let sweepInterval = TimeSpan.seconds(1)
 
@@ -27,6 +25,7 @@ struct DataPlane {
   /// As the agent has it.
   private(set) var base: BalancerConfiguration
   private var adjustments: Adjustments
+  private var descriptorLimit: Int = 0
   private var maker = SnapshotMaker()
   /// The addresses listened on, by place; nil where a socket has been closed.
   private var binds: [Endpoint?] = []
@@ -47,6 +46,7 @@ struct DataPlane {
   /// By slot of the pool: the names whose leases open it. A removed pool keeps its entry, since its requests go on.
   private var leasedSlots: [Int: [String]] = [:]
 
+  var budget: ConnectionBudget { ConnectionBudget(configuration, descriptorLimit: descriptorLimit) }
   var layout: Layout { maker.layout }
   var serversByPool: [Int: [Int]] { maker.serversByPool }
 
@@ -66,35 +66,26 @@ struct DataPlane {
     takenOver = Array(repeating: 0, count: threads)
   }
 
-  /// What each worker starts with, and a warning where descriptors are few. `sockets`: one per worker for each bind of
+  /// What each worker starts with. `sockets`: one per worker for each bind of
   /// each listener, in the order of `BalancerCommand.start`.
   mutating func start(
     sockets: [Int32], descriptorLimit: Int, registry: inout ServerRegistry
-  ) throws(BalancerFault) -> (seeds: [WorkerSeed], warning: String?) {
+  ) throws(BalancerFault) -> [WorkerSeed] {
+    self.descriptorLimit = descriptorLimit
     let busy: [Endpoint] = configuration.busyBinds ?? []
     let swaps = try prepare(
       configuration, opened: configuration.listeners.flatMap(\.bind).filter { !busy.contains($0) }, sockets: sockets,
       registry: &registry,
       now: Clock.monotonic
     ).swaps
-    let wanted = configuration.listeners.reduce(0) { $0 + $1.limits.connections }
-    let possible = max(
-      64, (descriptorLimit - max(Self.ownDescriptors, sockets.count + Self.ownDescriptors / 2)) / (2 * mailboxes.count))
     let cores = Threads.allowedCores()
     let peers = zip(mailboxes, counters).map { PeerWorker(mailbox: $0, counters: $1) }
-    let seeds = mailboxes.indices.map { worker in
+    return mailboxes.indices.map { worker in
       WorkerSeed(
         index: worker, core: cores.isEmpty ? nil : cores[worker % cores.count], shared: shared,
         counters: counters[worker], log: accessLog, mailbox: mailboxes[worker], reports: reports,
-        clientCapacity: min(max(wanted, 64), possible, 1 << 20), peers: peers, first: swaps[worker])
+        connectionCeiling: budget.ceiling, peers: peers, first: swaps[worker])
     }
-    return (
-      seeds,
-      possible < wanted
-        ? "the open file limit allows \(possible) connections per thread, fewer than the listeners are configured for "
-          + "(raise LimitNOFILE in the systemd unit)"
-        : nil
-    )
   }
 
   /// Hands another configuration to the workers. Throws, and changes nothing but that `sockets` are closed, if that
@@ -193,7 +184,8 @@ struct DataPlane {
     let swaps = (0..<threads).map { worker in
       WorkerSwap(
         generation: generation, snapshot: owner.snapshot, availabilities: availabilities,
-        binds: changed.map { $0.change(worker: worker, threads: threads, sockets: sockets) })
+        binds: changed.map { $0.change(worker: worker, threads: threads, sockets: sockets) },
+        connectionCapacity: budget.count)
     }
     return (swaps, changes)
   }

@@ -121,9 +121,11 @@ struct RouteBuilder {
       response: edits(route.responseFields),
       rewrite: route.rewrite.map { PrefixRewrite(from: memory.text($0.from), to: memory.text($0.to)) })
     if let limit = route.rateLimit {
+      // Another rate gets new buckets, because a client may wait for hours in those of the old one.
+      let terms: String = "\(listener.name) \(limit.requests) \(limit.every.nanoseconds) \(limit.burst)"
       record.rate = RateRecord(
         rule: RateRule(requests: limit.requests, every: limit.every, burst: limit.burst),
-        name: StableHash.combine(StableHash.hash(listener.name), route.identity),
+        name: StableHash.combine(StableHash.hash(terms), route.identity),
         field: memory.text(limit.field?.lowercased() ?? ""))
     }
     var target: [TemplatePart] = []

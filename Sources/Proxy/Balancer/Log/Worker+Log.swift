@@ -221,6 +221,7 @@ extension Worker {
 
   func noteQueueFull(_ client: Client) {
     counters.pools[client.pointee.exchange.pool].queueFull.increase()
+    noteShortage(inQueueOf: client.pointee.exchange.pool)
     client.pointee.exchange.notes.ending = .queueFull
   }
 

@@ -8,9 +8,6 @@ internal import Primitives
 internal import TLS
 
 package enum BalancerProgram {
-  /// Descriptors that it asks for: two for each of many connections.
-  private static let wantedDescriptors: UInt64 = 1 << 20
-
   /// Runs as a child of the agent: control socket at descriptor 3, `ProgressPage` at 4, and the arguments of `ChildLaunch`.
   /// Returns the exit status.
   package static func run(arguments: [String]) -> Int32 {
@@ -32,7 +29,7 @@ package enum BalancerProgram {
       return 1
     }
     NameLookup.limitTime()
-    let descriptors = Privileges.raiseOpenFiles(to: wantedDescriptors)
+    let descriptors = Privileges.raiseOpenFiles(to: ConnectionBudget.wantedDescriptors)
     do {
       let page = try ProgressPage(mapping: FileDescriptor(owning: 4))
       var warnings: [String] = []
@@ -42,9 +39,8 @@ package enum BalancerProgram {
       var registry = ServerRegistry(now: Clock.monotonic, seed: UInt64(bitPattern: Clock.unixNanoseconds), vault: vault)
       let (configuration, adjustments, sockets) = try awaitStart(control, vault, &registry)
       var plane = try DataPlane(configuration, adjustments: adjustments, vault: vault)
-      let (seeds, warning) = try plane.start(
+      let seeds = try plane.start(
         sockets: sockets, descriptorLimit: Int(clamping: descriptors), registry: &registry)
-      if let warning { warnings.append(warning) }
       let poller = try Poller(capacity: 64)
       for seed in seeds { try startWorker(seed, progress: page.counter(of: seed.index)) }
       var housekeeper = Housekeeper(

@@ -10,12 +10,14 @@ final class StatusAssembly {
   private let layout: Layout
   private let shared: SharedState
   private let counters: [WorkerCounters]
+  private let budget: ConnectionBudget
 
   init(_ plane: DataPlane) {
     configuration = plane.configuration
     layout = plane.layout
     shared = plane.shared
     counters = plane.counters
+    budget = plane.budget
   }
 
   func status(
@@ -54,6 +56,22 @@ final class StatusAssembly {
           requests: counters.reduce(0) { $0 + $1.listeners[place].requests.current },
           refused: counters.reduce(0) { $0 + $1.listeners[place].refused.current }))
     }
-    return BalancerStatus(pools: pools, listeners: listeners, warnings: warnings)
+    var status = BalancerStatus(pools: pools, listeners: listeners, warnings: warnings)
+    if let warning: String = budget.warning { status.warnings.append(warning) }
+    status.shortages = shortages(now: now)
+    return status
+  }
+
+  /// Without those of removed listeners and pools.
+  private func shortages(now: Instant) -> [Shortage] {
+    shared.shortages.current(now: now).compactMap { key, limit -> Shortage? in
+      let name: String? =
+        switch key.kind {
+        case .listenerConnections: layout.listeners.firstIndex(of: key.slot).map { configuration.listeners[$0].name }
+        case .serverConnections, .ports: layout.pools.firstIndex(of: key.slot).map { configuration.pools[$0].name }
+        case .threadConnections, .threadStreams, .descriptors, .memory: ""
+        }
+      return name.map { Shortage(key.kind, name: $0, limit: limit) }
+    }.sorted { ($0.kind.rawValue, $0.name) < ($1.kind.rawValue, $1.name) }
   }
 }

@@ -1,6 +1,7 @@
 // A client's stream of HTTP/2 as a connection with one exchange, and the few places where it differs from one.
 
 internal import Balancing
+internal import Control
 internal import HTTP1
 internal import HTTP2
 internal import Kernel
@@ -25,7 +26,8 @@ extension Worker {
       noteUnread(stream, on: carrier, endingOfUnread(stream))
       return stream.release(abortively: false)
     }
-    guard streamCount < clients.capacity - connectionCapacity else {
+    guard streamCount < streamCapacity else {
+      shared.shortages.note(.threadStreams, limit: streamCapacity, now: now)
       noteUnread(stream, on: carrier, .connectionLimit)
       stream.resetLater(.refused)
       return stream.release(abortively: true)

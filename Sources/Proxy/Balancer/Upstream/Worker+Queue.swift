@@ -301,6 +301,7 @@ extension Worker {
     let terms = snapshot.pools[client.pointee.exchange.pool].terms
     leaveQueue(client)
     counters.pools[client.pointee.exchange.pool].queueLate.increase()
+    noteShortage(inQueueOf: client.pointee.exchange.pool)
     client.pointee.exchange.notes.ending = .queueLate
     if client.pointee.phase == .tunnel {
       refuseTunnel(index, client)

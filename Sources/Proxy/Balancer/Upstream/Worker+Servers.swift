@@ -127,13 +127,13 @@ extension Worker {
   }
 
   mutating func openServer(_ server: ServerSlot, for client: Client) -> Connected {
-    let opened = dial(server, for: client)
+    let opened = dial(server, for: client, isLastTry: false)
     if opened != .exhausted { return opened }
     closeAllIdleServers()
-    return dial(server, for: client)
+    return dial(server, for: client, isLastTry: true)
   }
 
-  private mutating func dial(_ server: ServerSlot, for client: Client) -> Connected {
+  private mutating func dial(_ server: ServerSlot, for client: Client, isLastTry: Bool) -> Connected {
     var address = snapshot.servers[server].address
     if let offset = snapshot.pools[snapshot.servers[server].pool].terms.portOffset {
       guard let port = UInt16(exactly: Int(client.pointee.localPort) + offset) else { return .refused }
@@ -141,6 +141,7 @@ extension Worker {
     }
     let raw = StreamSocket.connect(to: address)
     if raw < 0 {
+      if isLastTry, StreamSocket.isExhausted(raw) { noteShortage(raw, towards: server) }
       return StreamSocket.isRefused(raw)
         ? .refused : StreamSocket.isExhausted(raw) ? .exhausted : .failed
     }

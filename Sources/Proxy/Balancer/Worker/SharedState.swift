@@ -194,6 +194,7 @@ struct SharedState: @unchecked Sendable {
   let compressors: [Compressor]
   let nameFailures = NameFailures()
   let unlistedSenders: UnlistedSenders = UnlistedSenders()
+  let shortages: ShortageTracker = ShortageTracker()
   let cache: SharedCache = SharedCache()
   let sources = SourceTable()
   let rates = RateTable(seed: (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max)))

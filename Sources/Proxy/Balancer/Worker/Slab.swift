@@ -9,10 +9,12 @@ protocol SlabItem {
   var nextFree: Int32 { get set }
 }
 
-/// A fixed number of places. Memory is touched as it is first used, never given back: it is bounded by `capacity`.
+/// Places that never move. Memory is touched as it is first used, never given back: it is bounded by `usableCount`.
 struct Slab<Item: SlabItem> {
   let base: UnsafeMutablePointer<Item>
+  /// The limit of `usableCount`.
   let capacity: Int
+  private(set) var usableCount = 0
   /// Places below have been initialised.
   private(set) var highWater = 0
   private(set) var usedCount = 0
@@ -20,16 +22,26 @@ struct Slab<Item: SlabItem> {
 
   private let blank: Item
 
-  init(capacity: Int, blank: Item) {
+  /// `usableCount` is all of `capacity` by default.
+  init(capacity: Int, usableCount: Int? = nil, blank: Item) {
     self.blank = blank
     precondition(capacity > 0 && capacity < Int(Int32.max))
     self.capacity = capacity
-    base = .allocate(capacity: capacity)
+    base = ZeroPages.reserve(capacity)
+    guard grow(to: usableCount ?? capacity) else { preconditionFailure("no memory for a slab") }
+  }
+
+  /// False if the kernel refuses the memory.
+  mutating func grow(to count: Int) -> Bool {
+    precondition(count <= capacity)
+    guard ZeroPages.commit(base, 0..<count) else { return false }
+    usableCount = max(usableCount, count)
+    return true
   }
 
   func deallocate() {
     base.deinitialize(count: highWater)
-    base.deallocate()
+    ZeroPages.free(base, count: capacity)
   }
 
   /// All places that were ever taken.
@@ -43,7 +55,7 @@ struct Slab<Item: SlabItem> {
       usedCount &+= 1
       return Handle(index)
     }
-    if highWater == capacity { return .nobody }
+    if highWater == usableCount { return .nobody }
     (base + highWater).initialize(to: blank)
     highWater &+= 1
     usedCount &+= 1

@@ -40,15 +40,19 @@ struct TimerWheel {
   private(set) var current: Tick
 
   /// Timers are numbered from 0 up to `capacity`. Each turn of the wheel since `start` visits every timer once.
-  init(capacity: Int, start: Tick = 0) {
+  /// With `onlyReserves`, a timer can be used only after `commit`.
+  init(capacity: Int, start: Tick = 0, onlyReserves: Bool = false) {
     current = start
     self.capacity = capacity
-    nodes = ZeroPages.allocate(capacity)
+    nodes = onlyReserves ? ZeroPages.reserve(capacity) : ZeroPages.allocate(capacity)
     slots = .allocate(capacity: Self.slotCount)
     slots.initialize(repeating: -1, count: Self.slotCount)
     occupied = .allocate(capacity: Self.slotCount / 64)
     occupied.initialize(repeating: 0, count: Self.slotCount / 64)
   }
+
+  /// False if the kernel refuses the memory.
+  func commit(_ timers: Range<Int>) -> Bool { ZeroPages.commit(nodes, timers) }
 
   func deallocate() {
     ZeroPages.free(nodes, count: capacity)

@@ -21,6 +21,8 @@ struct WorkerSwap: Sendable {
   /// By slot; used for servers that the worker does not know yet.
   let availabilities: [ServerAvailability]
   let binds: [BindChange]
+  /// See `ConnectionBudget.count`.
+  let connectionCapacity: Int
 }
 
 /// Retired slots that a worker's connections use.
@@ -40,6 +42,7 @@ extension Worker {
   /// Throws if a new socket cannot be watched; everything else has been taken over then.
   mutating func takeOver(_ swap: WorkerSwap) throws(SystemError) {
     let old = snapshot
+    raiseCapacity(to: swap.connectionCapacity)
     growAreas(swap.snapshot)
     growSlots(from: old, to: swap.snapshot)
     for pool in swap.snapshot.pools.slots {
@@ -50,6 +53,7 @@ extension Worker {
     snapshot = swap.snapshot
     renumberRoutes(from: old)
     renewTrust(from: old)
+    countSources(from: old)
     forgetServers(of: old)
     moveFromRetiredServers()
     for server in old.servers.slots where snapshot.servers[server].isRetired && !old.servers[server].isRetired {

@@ -22,7 +22,8 @@ struct WorkerSeed: Sendable {
   let log: AccessLog
   let mailbox: Mailbox
   let reports: ReportBox
-  let clientCapacity: Int
+  /// See `ConnectionBudget.ceiling`.
+  let connectionCeiling: Int
   /// All workers.
   let peers: [PeerWorker]
   let first: WorkerSwap
@@ -92,7 +93,7 @@ struct Worker: ~Copyable {
   let wire = TLSWire()
   let hub = HTTP2Hub()
   /// Connections and streams of HTTP/2 share `clients`, and neither kind takes the other's places.
-  let connectionCapacity: Int
+  var connectionCapacity = 0
   var streamCount = 0
   /// `hub.heldByteCount` as of the last batch.
   var streamByteCount = 0
@@ -184,15 +185,15 @@ struct Worker: ~Copyable {
     now = start
     random = SeededRandom(seed: UInt64(bitPattern: Clock.unixNanoseconds) ^ UInt64(seed.index) << 56)
 
-    connectionCapacity = seed.clientCapacity
-    let placeCount = seed.clientCapacity + max(seed.clientCapacity, Self.smallestStreamCapacity)
-    exchanges = Slab(capacity: placeCount + 1, blank: Exchange())
+    // Only addresses are reserved here; see `raiseCapacity`.
+    let placeCount = Self.placeCount(connections: seed.connectionCeiling)
+    exchanges = Slab(capacity: placeCount + 1, usableCount: 1, blank: Exchange())
     let blank = exchanges.take()
     noExchange = exchanges[blank]
-    clients = Slab(capacity: placeCount, blank: ClientConnection(current: noExchange))
-    upstreams = Slab(capacity: placeCount * 2, blank: UpstreamConnection())
-    timers = TimerWheel(capacity: placeCount * 3)
-    forwardingTexts = .allocate(capacity: placeCount * ForwardingText.byteCapacity)
+    clients = Slab(capacity: placeCount, usableCount: 0, blank: ClientConnection(current: noExchange))
+    upstreams = Slab(capacity: placeCount * 2, usableCount: 0, blank: UpstreamConnection())
+    timers = TimerWheel(capacity: placeCount * 3, onlyReserves: true)
+    forwardingTexts = ZeroPages.reserve(placeCount * ForwardingText.byteCapacity)
     pathArea = .allocate(capacity: Self.pathByteCount)
     targetArea = .allocate(capacity: Self.targetByteCount)
     // All of these get their size with the first snapshot.
