@@ -53,18 +53,26 @@ extension PacketSocket {
 
   borrowing func attach(_ code: [Instruction], etherType: UInt16) throws(SystemError) {
     let raw = descriptor.raw
-    try checkedCall("filter frames") {
+    try descriptor.attachFilter(code, "filter frames")
+    // A sockaddr_ll.
+    let address = [UInt16(AF_PACKET), etherType.bigEndian] + [UInt16](repeating: 0, count: 8)
+    try checkedCall("receive frames") {
+      address.withUnsafeBytes { bind(raw, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count)) }
+    }
+  }
+}
+
+extension FileDescriptor {
+  /// Replaces a socket's filter. An error names `operation`.
+  borrowing func attachFilter(_ code: [PacketSocket.Instruction], _ operation: String) throws(SystemError) {
+    let raw = self.raw
+    try checkedCall(operation) {
       code.withUnsafeBufferPointer { code in
         // A sock_fprog.
         withUnsafeBytes(of: (UInt16(code.count), code.baseAddress)) {
           setsockopt(raw, SOL_SOCKET, SO_ATTACH_FILTER, $0.baseAddress, socklen_t($0.count))
         }
       }
-    }
-    // A sockaddr_ll.
-    let address = [UInt16(AF_PACKET), etherType.bigEndian] + [UInt16](repeating: 0, count: 8)
-    try checkedCall("receive frames") {
-      address.withUnsafeBytes { bind(raw, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count)) }
     }
   }
 }

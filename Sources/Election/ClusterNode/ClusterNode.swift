@@ -57,6 +57,9 @@ package struct ClusterNode<Authenticator: DatagramAuthenticator>: ~Copyable {
   /// When `advance` has something to do next. Exact: the detection deadline of a peer is in it.
   package var nextDeadline: Instant { core.nextDeadline }
 
+  /// The node's last heartbeat was a routine one. The shell may then leave its peers' routine heartbeats unread until it wakes up.
+  package var isCalm: Bool { core.routine.isInForce }
+
   package mutating func handle(_ command: Command, now: Instant, effects: inout EffectBuffer) {
     core.handle(command, now: now, effects: &effects)
   }

@@ -95,6 +95,7 @@ extension NodeCore {
     if draining { flags.insert(.draining) }
     if listening { flags.insert(.starting) }
     if now < stall.flaggedUntil { flags.insert(.stalled) }
+    if routine.isInForce { flags.insert(.routine) }
     let sequence = members.takeSequence(at: now)
     noteSend(now: now)
     writer.header(

@@ -63,7 +63,10 @@ struct NodeCore: ~Copyable {
   var nextHeartbeatAt: Instant
   /// Not later than the earliest `stepDeadline` of any VIP.
   var earliestStep = Instant(nanoseconds: .min)
+  /// Something must be told at once.
   var sendWanted = false
+  var isHeartbeatDue: Bool = false
+  var routine: Routine = Routine()
   var goodbyeWanted = false
   var hasExited = false
   var evaluateAllWanted = false
@@ -202,8 +205,9 @@ struct NodeCore: ~Copyable {
       goodbyeWanted = true; sendWanted = true
     }
     // Not a word before it is known whether somebody took over.
-    guard sendWanted, !(doubt?.isReading ?? false) else { return }
-    sendWanted = false
+    guard sendWanted || isHeartbeatDue, !(doubt?.isReading ?? false) else { return }
+    noteRoutine(isOutOfTurn: sendWanted, now: now)
+    (sendWanted, isHeartbeatDue) = (false, false)
     for _ in 0..<beginTelling(now: now) { effects.append(.send) }
     if goodbyeWanted {
       // Twice, so that one lost datagram does not cost a detection time.

@@ -41,7 +41,7 @@ extension NodeCore {
     if now >= earliestStep { stepDue(now: now, effects: &effects) }
     if now >= nextHeartbeatAt {
       noteLateness(now - nextHeartbeatAt, now: now)
-      sendWanted = true
+      isHeartbeatDue = true
       nextHeartbeatAt = nextHeartbeatAt + pace
       if nextHeartbeatAt <= now { nextHeartbeatAt = now + pace }
     }

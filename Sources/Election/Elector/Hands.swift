@@ -78,6 +78,7 @@ final class Hands: @unchecked Sendable {
   var progress: ProgressPage?
   var balancerWatchdog = BalancerWatchdog()
   var pathWatch = PathWatch()
+  var statusFilter = StatusFilter<ElectorStatus>()
   /// When the agent was last told who hears whom.
   var linksToldAt = Instant(nanoseconds: 0)
   /// Late wake-ups since they were last told of.
@@ -281,6 +282,7 @@ final class Hands: @unchecked Sendable {
   }
 
   private func take(_ command: ElectorCommand) {
+    statusFilter.forget()
     switch command {
     case .configure: reporter.warn("the agent sent the initial configuration twice")
     case .reconfigure(let configuration, let revision, let onlyCheck):

@@ -12,8 +12,10 @@ extension Hands {
 
   func reportLinksIfDue(_ snapshot: StatusSnapshot) {
     let interval = TimeSpan.seconds(snapshot.livingSlots(names.members).count > Self.rareFrom ? 5 : 1)
-    guard snapshot.takenAt - linksToldAt >= interval else { return }
+    guard snapshot.takenAt - linksToldAt >= interval - HeartbeatLoop.statusLead * 4 else { return }
     linksToldAt = snapshot.takenAt
+    // The status follows at once, so the agent wakes up once for both.
+    statusFilter.forget()
     reporter.report(.links(snapshot.linkStatuses(names.members)))
   }
 }

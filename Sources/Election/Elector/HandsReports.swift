@@ -49,7 +49,7 @@ extension Hands {
     status.hostFaults = hostFaults
     status.steering = steeringStatus
     status.resetCount = resetCount
-    reporter.report(.status(status))
+    if statusFilter.passes(status, now: takenAt) { reporter.report(.status(status)) }
   }
 
   /// Why peers wait longer for this node than the configuration says.

@@ -14,7 +14,9 @@ import Wire
 struct HeartbeatLoop: ~Copyable {
   /// The page's beat moves at least this often, whatever the heartbeat interval: the guardian judges after 50 ms.
   static let beatInterval = TimeSpan.milliseconds(15)
-  /// How often the agent is told while nothing changes: a picture of many VIPs costs more, and seldomer.
+  /// A periodic status may come this much earlier or twice as much later, so that it needs no wake-up of its own.
+  static let statusLead = beatInterval / 3
+  /// How often the hands get a status without an event. One of many VIPs costs more, so it comes less often.
   static func statusInterval(vips: Int) -> TimeSpan { .milliseconds(250) * Int64(min(max(1, vips / 50), 4)) }
   /// The timer never fires sooner than this after it was armed, so that no mistake can spin a real-time thread.
   static let shortestWait = TimeSpan.microseconds(20)
@@ -23,12 +25,17 @@ struct HeartbeatLoop: ~Copyable {
   /// Room in the ring that announcements and events leave free for additions and removals of addresses.
   static let reservedOrders = ElectorShared.handsRingCapacity / 2
 
-  private enum Token: UInt64 { case timer = 1, socket, orders }
+  private enum Token: UInt64 { case timer = 1, socket, orders, bell }
 
   private var node: ClusterNode<HeartbeatAuthenticator>
   private let shared: ElectorShared
   private let page: SharedMemory
   private let poller: Poller
+  /// Watches the paths' bells instead of their sockets.
+  private let lazyPoller: Poller
+  /// False if the system has refused a bell.
+  private let hasBells: Bool
+  private var lazyReading = LazyReading()
   private let timer: Timer
   private var batch = DatagramBatch()
   private var effects = EffectBuffer()
@@ -41,6 +48,8 @@ struct HeartbeatLoop: ~Copyable {
   private var wokeAt = Instant(nanoseconds: 0)
   private var armedAt = Instant.distantFuture
   private var statusDueAt: Instant
+  /// A status is due, but the hands have not read the last one.
+  private var statusRetryAt = Instant.distantFuture
   private var statusInterval: TimeSpan
   /// A host may pause only this thread's core. The watchdog must not kill the elector for that.
   private var pauseTolerance: TimeSpan
@@ -67,6 +76,13 @@ struct HeartbeatLoop: ~Copyable {
     try poller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
     for path in shared.paths { try poller.add(path.socket.descriptor.raw, .read, token: Token.socket.rawValue) }
     try poller.add(shared.nodeWakeUp.descriptor.raw, .read, token: Token.orders.rawValue)
+    let lazyPoller = try Poller(capacity: 8)
+    try lazyPoller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
+    try lazyPoller.add(shared.nodeWakeUp.descriptor.raw, .read, token: Token.orders.rawValue)
+    let bells: [Int32] = shared.paths.compactMap { $0.bell?.descriptor.raw }
+    for bell in bells { try lazyPoller.add(bell, .read, token: Token.bell.rawValue) }
+    hasBells = bells.count == shared.paths.count
+    self.lazyPoller = lazyPoller
     ways = PeerWays(of: node, plan: plan)
     self.node = node
     self.shared = shared
@@ -84,6 +100,7 @@ struct HeartbeatLoop: ~Copyable {
     store(self.node.bootID.low, .bootLow)
     store(self.node.nextSequence, .nextSequence)
     store(UInt64(self.node.detectionTime.nanoseconds), .detectionNanoseconds)
+    store(UInt64(Clock.monotonic.nanoseconds), .beat)
     store(ElectorPage.magic, .magic)
   }
 
@@ -97,17 +114,26 @@ struct HeartbeatLoop: ~Copyable {
       wakeUp()
       if ended { break }
       let now = Clock.monotonic
-      var next = min(node.nextDeadline, min(statusDueAt, now + Self.beatInterval))
+      var next = min(node.nextDeadline, min(statusRetryAt, now + Self.beatInterval))
       next = max(next, now + Self.shortestWait)
       if next != armedAt {
         timer.arm(at: next)
         armedAt = next
       }
-      for index in 0..<poller.wait(timeout: nil) {
-        // The timer is cleared by arming it again, and the socket by draining it.
-        if poller.token(index) == Token.orders.rawValue { shared.nodeWakeUp.clear() }
-      }
+      let isLazy = hasBells && node.isCalm && lazyReading.isAllowed(now: now)
+      if isLazy ? wait(on: lazyPoller) : wait(on: poller) { lazyReading.noteBell(now: Clock.monotonic) }
     }
+  }
+
+  /// True if a bell has rung. The timer is cleared by arming it again, and a socket by draining it.
+  private func wait(on poller: borrowing Poller) -> Bool {
+    var hasRung = false
+    for index in 0..<poller.wait(timeout: nil) {
+      if poller.token(index) == Token.orders.rawValue { shared.nodeWakeUp.clear() }
+      if poller.token(index) == Token.bell.rawValue { hasRung = true }
+    }
+    if hasRung { for path in shared.paths { path.bell?.clear() } }
+    return hasRung
   }
 
   /// One pass: datagrams, orders, time, and what follows from them. One reading of the clock serves it all, so that the
@@ -137,9 +163,9 @@ struct HeartbeatLoop: ~Copyable {
       shared.handsWakeUp.signal()
     }
     beat &+= 1
-    store(beat, .beat)
     shared.beat.store(beat, ordering: .relaxed)
     store(UInt64(max(node.detectionTime, pauseTolerance).nanoseconds), .detectionNanoseconds)
+    store(UInt64(Clock.monotonic.nanoseconds), .beat)
   }
 
   /// Everything that has arrived is known before any timer is judged. False if more waits than is taken at once.
@@ -153,6 +179,7 @@ struct HeartbeatLoop: ~Copyable {
   private mutating func drain(_ path: Int, now: Instant, unixNow: Int64) -> Bool {
     for _ in 0..<Self.maximumBatches {
       let count = batch.receive(from: shared.paths[path].socket)
+      lazyReading.noteDatagrams(count, now: now)
       for index in 0..<count {
         let datagram = batch[index]
         let receivedAt = times.instant(stamp: datagram.stampUnixNanoseconds, unixNow: unixNow, now: now)
@@ -329,9 +356,10 @@ struct HeartbeatLoop: ~Copyable {
     guard now >= statusDueAt else { return }
     let status = shared.status
     guard status.isFree else {
-      statusDueAt = now + .milliseconds(1)
+      statusRetryAt = now + .milliseconds(1)
       return
     }
+    statusRetryAt = .distantFuture
     node.snapshot(into: &status.snapshot, now: now)
     var reason = 0
     while reason < StatusExchange.reasonCount, let name = DropReason(rawValue: reason) {
@@ -347,7 +375,7 @@ struct HeartbeatLoop: ~Copyable {
       tellHands(.softwareVersion(MemberIndex(slot), text))
     }
     status.offer()
-    statusDueAt = now + statusInterval
+    statusDueAt = now + statusInterval - Self.statusLead
     shared.handsWakeUp.signal()
   }
 }

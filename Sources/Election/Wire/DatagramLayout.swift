@@ -46,6 +46,8 @@ package enum DatagramLayout {
   package static let minimumByteCount = headerByteCount + tagByteCount
   /// A datagram fits an MTU of 1,280 with IPv6 and UDP headers. A state that does not fit is told in rotating slices.
   package static let maximumByteCount = 1200
+  /// For socket filters.
+  package static let flagsOffset = Offset.flags
 
   enum Offset {
     static let magic = 0, version = 4, level = 5, flags = 6, cluster = 8, key = 16, length = 20, fragment = 22,
@@ -97,6 +99,8 @@ package struct HeartbeatFlags: OptionSet, Sendable {
   package static let stalled = HeartbeatFlags(rawValue: 2)
   /// The sender listens and claims nothing yet.
   package static let starting = HeartbeatFlags(rawValue: 4)
+  /// The heartbeat only repeats earlier ones, so a receiver need not wake up for it.
+  package static let routine = HeartbeatFlags(rawValue: 8)
 }
 
 package struct HeartbeatHeader: Equatable, Sendable {

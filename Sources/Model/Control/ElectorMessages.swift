@@ -407,7 +407,7 @@ package enum ElectorReport: Codable, Sendable {
   case lease(service: String, number: UInt64)
   /// Configured and listening; `privileges` in words for `status`.
   case ready(bootHigh: UInt64, bootLow: UInt64)
-  /// On every change, and at least every 250 ms, with 200 VIPs every second.
+  /// After every event, and every 250 ms unless `StatusFilter` holds it back. With 200 VIPs it comes every second.
   case status(ElectorStatus)
   case event(ElectorEvent)
   /// Of every two members that are alive, what one hears of the other; now and then.
@@ -431,6 +431,7 @@ package enum ElectorReport: Codable, Sendable {
 
 /// Layout of the page of memory that agent and elector share; each word is an atomic of eight bytes.
 /// The guardian reads it to see that the elector lives and, when it does not, to resign in its name.
+/// `beat` is the monotonic time of the heartbeat thread's last pass, in nanoseconds.
 package enum ElectorPage {
   package static let byteCount = 4096
   package static let magic: UInt64 = 0x4146_4c4f_4154_0001

@@ -5,6 +5,7 @@ import re
 import signal
 import struct
 import subprocess
+import time
 
 import pytest
 
@@ -84,9 +85,10 @@ def test_the_shared_page_beats_and_is_ahead_of_the_wire(stage, electors):
     assert page["magic"] == 0x41464C4F41540001
     assert (page["bootHigh"], page["bootLow"]) == (ready["bootHigh"], ready["bootLow"])
     assert page["detectionNanoseconds"] >= 3_000_000_000
-    before = page["beat"]
     # Even where heartbeats are slow the beat moves, so that a hang is seen in time.
-    wait_until(lambda: electors["n1"].page_words()["beat"] >= before + 5, timeout=1, what="five beats")
+    beats = set()
+    wait_until(lambda: beats.add(electors["n1"].page_words()["beat"]) or len(beats) > 5, timeout=1, what="five beats")
+    assert 0 < time.monotonic_ns() - max(beats) < 1e9, "the beat is the time of the last pass"
     wait_until(lambda: electors["n1"].page_words()["nextSequence"] > 1, timeout=3, what="a heartbeat")
 
 
