@@ -36,7 +36,7 @@ package struct CheckView: Sendable {
 }
 
 /// The last results of the slow collectors.
-package struct HostObservations: Sendable {
+package struct HostObservations: Equatable, Sendable {
   package var survey: FirewallSurvey?
   package var knowsAllRules: Bool = false
   /// The rules have changed since the survey, and have not been read again yet.

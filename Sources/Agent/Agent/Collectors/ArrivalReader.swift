@@ -12,6 +12,8 @@ struct ArrivalReader {
   private var watchers: [WatchedPlace: SYNWatcher] = [:]
   private var taps: [VIPPort: PacketTap] = [:]
 
+  var isWatching: Bool { !watchers.isEmpty || !taps.isEmpty }
+
   func read() -> Arrivals {
     var arrivals: Arrivals = Arrivals()
     for (place, watcher) in watchers {

@@ -35,7 +35,9 @@ final class ClientCollector: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async throws {
     let timer: any DispatchSourceTimer = DispatchSource.makeTimerSource(queue: queue)
-    timer.schedule(deadline: .now(), repeating: .milliseconds(Int(Self.interval.milliseconds)))
+    // The rounds share their wake-ups with the other parts' polls.
+    let phase: Int = Int(Clock.monotonic.nanoseconds % Self.interval.nanoseconds)
+    timer.schedule(deadline: .now() - .nanoseconds(phase), repeating: .milliseconds(Int(Self.interval.milliseconds)))
     timer.setEventHandler { [self] in state.withLock { playRound(&$0) } }
     timer.activate()
     defer { timer.cancel() }
@@ -52,6 +54,8 @@ final class ClientCollector: AgentPart, ClusterReading {
     let (result, strangerAt) = checks.withView { checks, view in
       (checks.take(handshakes, observed: observed, on: &state.host, view), checks.strangerAt)
     }
+    // The step reports failing clients to the other members.
+    if !handshakes.isEmpty { cluster.steps.post() }
     for report in result.reports { peers.send(Message.clientReport(report), to: nil) }
     if exchange(&state.facts, with: result.facts) != result.facts { controls.setFacts(result.facts, from: .clients) }
     do {

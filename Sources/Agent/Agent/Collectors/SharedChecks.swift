@@ -31,13 +31,20 @@ final class SharedChecks: ClusterReading, Sendable {
         (state.plan, state.binds) = (plan, binds)
         state.checks.follow(CheckPlan(plan, binds: binds))
       }
-      return work(&state.checks, view)
+      return noticingChanges(of: &state.checks) { work(&$0, view) }
     }
   }
 
   /// As `withView`, for work that needs no view.
   func withState<Value: Sendable>(_ work: (inout MemberChecks) -> Value) -> Value {
-    state.withLock { work(&$0.checks) }
+    state.withLock { noticingChanges(of: &$0.checks, work) }
+  }
+
+  /// The step grades the collectors' observations, so a new one must not wait for an idle member's next step.
+  private func noticingChanges<Value>(of checks: inout MemberChecks, _ work: (inout MemberChecks) -> Value) -> Value {
+    let before: HostObservations = checks.host
+    defer { if checks.host != before { cluster.steps.post() } }
+    return work(&checks)
   }
 
   private var view: CheckView {

@@ -76,6 +76,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     let zone = view.registry?.revision
     let drains = view.all(by: intents)
     cluster.update { $0.drainClock.follow(drains, now: now) }
+    if !drains.isEmpty { step.hasDeadline = true }
     sendOrders(intents, drains, zone: zone, now)
     noteChanges(drains)
     endDrainOfEarlierBoot(now)

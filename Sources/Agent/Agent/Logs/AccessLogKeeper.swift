@@ -135,7 +135,7 @@ package final class AccessLogKeeper: AgentPart {
 
   package func run(_ agent: any RunningAgent) async throws {
     await cancelWhenGracefulShutdown {
-      while (try? await Task.sleep(for: Self.lookInterval)) != nil { self.look() }
+      while (try? await Task.sleep(untilPollEvery: Self.lookInterval)) != nil { self.look() }
     }
   }
 }

@@ -41,7 +41,7 @@ actor LoopbackServers: AgentPart {
   func run(_ agent: any RunningAgent) async {
     guard let peers: PeerChannel = context.cluster?.peers else { return }
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: .milliseconds(Self.interval.milliseconds))) != nil {
+      while (try? await Task.sleep(untilPollEvery: .milliseconds(Self.interval.milliseconds))) != nil {
         let found: [Target] = await findHere(context.controls.view.balancer, context.board.configuration.pools)
         if !found.isEmpty { peers.send(Message.loopbackOnly(found), to: nil) }
       }

@@ -71,7 +71,7 @@ extension NetworkMonitor {
       unfencedTraffic = await perform(on: queue) { [firewall] in
         UnfencedTraffic(vips, firewall: firewall, policies: UnfencedTraffic.readPolicies())
       }
-    } while (try? await Task.sleep(for: .seconds(1))) != nil
+    } while (try? await Task.sleep(untilPollEvery: .seconds(1))) != nil
   }
 
   private var vipsHarmedByNAT: [UnfencedTraffic.VIP] {

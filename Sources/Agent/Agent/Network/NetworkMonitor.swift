@@ -41,6 +41,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     sights.otherAddresses = otherAddresses.byMember[plan.node]
     sights.isFallback = isFallback() ? true : nil
     step.report.network = sights
+    if arrivals.isWatching { step.hasDeadline = true }
     step.report.ownRoute = checks.withState { $0.ownRoute?.packed }
     step.report.rivals = rivals(view)
     step.report.vipAddresses = addressesInQuestion(view)

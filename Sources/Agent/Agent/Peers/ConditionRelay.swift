@@ -40,7 +40,7 @@ actor ConditionRelay: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: isRelaying ? .seconds(1) : Self.idleInterval)) != nil {
+      while (try? await Task.sleep(untilPollEvery: isRelaying ? .seconds(1) : Self.idleInterval)) != nil {
         await relay(agent.status(of: agent.sources()).conditions, now: Clock.monotonic)
       }
     }

@@ -17,6 +17,8 @@ package struct PeerRouter: Sendable {
   /// Until the task is cancelled.
   func run() async {
     for await event in cluster.peers.events {
+      let isChange: Bool = isChange(event)
+      defer { if isChange { cluster.steps.post() } }
       switch event {
       case .connected(let peer, let hello): await tell(.connected(hello), from: peer)
       case .disconnected(let peer, _):
@@ -28,6 +30,18 @@ package struct PeerRouter: Sendable {
         await tell(.disconnected, from: peer)
       case .message(let peer, let message): await receive(message, from: peer)
       }
+    }
+  }
+
+  /// Many of the parts' own messages are periodic, so a part asks for a step itself if one of them matters.
+  private func isChange(_ event: ClusterLink.Event) -> Bool {
+    switch event {
+    case .connected, .disconnected, .message(_, .intents): return true
+    case .message(let peer, .report(var report)):
+      let before: NodeReport? = cluster.reports[peer]?.report
+      report.clock = before?.clock
+      return report != before
+    case .message: return false
     }
   }
 

@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Dispatch
 internal import Drains
 internal import Kernel
 internal import Primitives
@@ -11,7 +12,6 @@ actor ReportLoop: AgentPart, ClusterReading {
   /// Between two reports, however much changes.
   private static let shortestInterval = TimeSpan.milliseconds(100)
   private static let longestInterval = TimeSpan.seconds(1)
-  private static let idleStep = Duration.milliseconds(500)
 
   nonisolated let cluster: Cluster
   private let parts: [any AgentPart]
@@ -20,6 +20,8 @@ actor ReportLoop: AgentPart, ClusterReading {
   private var reported: NodeReport?
   private var clockGrader: ClockGrader
   private var clockStore: ClockStore
+  private var pace: StepPace = StepPace(now: Clock.monotonic)
+  private let timer: any DispatchSourceTimer = DispatchSource.makeTimerSource()
 
   init(_ cluster: Cluster, parts: [any AgentPart], tracker: DrainTracker, directory: String) {
     self.cluster = cluster
@@ -28,19 +30,27 @@ actor ReportLoop: AgentPart, ClusterReading {
     clockStore = ClockStore(cluster, directory: directory)
     clockGrader = ClockGrader(cluster)
     keyIDs = ReloadKeys.names(of: cluster.plan.cluster.keys)
+    timer.setEventHandler { [steps = cluster.steps] in steps.tick() }
+    timer.activate()
   }
 
   /// Until the task is cancelled.
   nonisolated func serve() async {
     let (steps, changes) = (cluster.steps, cluster.controls.changes())
+    steps.post()
     await withTaskGroup(of: Void.self) { group in
-      group.addTask { await steps.serve { await self.takeStep() } }
-      group.addTask { for await _ in changes { steps.post() } }
-      group.addTask { repeat { steps.post() } while (try? await Task.sleep(for: Self.idleStep)) != nil }
+      group.addTask { await steps.serve { await self.takeStep(isChange: $0) } }
+      group.addTask { [controls = cluster.controls] in
+        var seen: UInt64 = 0
+        for await _ in changes {
+          let revision: UInt64 = controls.view.revision
+          if exchange(&seen, with: revision) != revision { steps.post() }
+        }
+      }
     }
   }
 
-  private func takeStep() async {
+  private func takeStep(isChange: Bool) async {
     let node = plan.node
     var step = ClusterStep(node: node, intents: intents)
     if case let kept = controls.view.keptVIPs, !kept.isEmpty { step.report.vipsKept = kept.sorted() }
@@ -54,11 +64,17 @@ actor ReportLoop: AgentPart, ClusterReading {
     step.report.keyIDs = keyIDs
     let (report, now) = (step.report, step.now)
     let since = reports[node].map { now - $0.at } ?? Self.longestInterval
-    if reported == nil || since >= (report == reported ? Self.longestInterval : Self.shortestInterval) {
+    let isNews: Bool = report != reported
+    if reported == nil || since >= (isNews ? Self.shortestInterval : Self.longestInterval) {
       send(report, to: nil)
       reported = report
       cluster.update { $0.reports[node] = .init(report: report, at: now) }
     }
+    let reportDue: Instant =
+      (reports[node]?.at ?? now) + (report == reported ? Self.longestInterval : Self.shortestInterval)
+    let next: Instant = min(
+      pace.next(after: now, isChange: isChange || isNews, hasDeadline: step.hasDeadline), reportDue)
+    timer.schedule(deadline: .now() + .nanoseconds(Int((next - Clock.monotonic).nanoseconds)))
     await tracker.noteDrained()
   }
 

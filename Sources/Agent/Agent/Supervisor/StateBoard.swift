@@ -12,7 +12,15 @@ package final class StateBoard: Sendable {
   package var view: NodeView { state.withLock { $0 } }
 
   package func update(_ change: (inout NodeView) -> Void) {
-    state.withLock { change(&$0) }
+    refresh {
+      change(&$0)
+      return true
+    }
+  }
+
+  /// As `update`, but the view's revision grows only if `change` returns true.
+  func refresh(_ change: (inout NodeView) -> Bool) {
+    state.withLock { if change(&$0) { $0.revision += 1 } }
     followers.wake()
   }
 

@@ -90,7 +90,10 @@ extension SupervisorLoop {
       publishProcesses()
       balancerServes(true, "it is serving")
     case .status(let status):
-      supervisor.board.update { ($0.balancer, $0.balancerAt) = (status, Clock.monotonic) }
+      supervisor.board.refresh { view in
+        view.balancerAt = Clock.monotonic
+        return !status.repeats(exchange(&view.balancer, with: status))
+      }
       knownPools = status.pools
       if balancer.isReady { poolsAre(status.pools) }
       for (event, words) in serverEvents.takeSummaries(now: Clock.monotonic) {
@@ -221,11 +224,11 @@ extension SupervisorLoop {
     case .status(let status):
       let others: [VIPStatus] = status.vips.filter { $0.holder != nil && $0.holder != plan.node }
       supervisor.gate?.note(heldElsewhere: Set(others.map(\.name)))
-      supervisor.board.update { $0.elector = status }
+      supervisor.board.refresh { !status.repeats(exchange(&$0.elector, with: status)) }
       moves.note(status, at: plan.node)
       tellStandings(isNews: requirements.note(status, of: plan.node, now: Clock.monotonic))
     case .event(let event): handle(event)
-    case .links(let links): supervisor.board.update { $0.links = links }
+    case .links(let links): supervisor.board.refresh { !links.repeats(exchange(&$0.links, with: links)) }
     case .lease(let service, let number): notify(.lease(service: service, number: number))
     case .handoverStarting(let vip, let to, let deadline): startHandover(vip: vip, to: to, deadline: deadline)
     case .handoverCancelled(let vip):

@@ -79,6 +79,8 @@ package final class VotersKeeper: @unchecked Sendable {
   private var told: VotersStanding?
   private var highest = Ballot.none
   private var isRunning = false
+  /// A next step is scheduled. A cluster without leases takes no steps.
+  private var isStepping = false
   private var foundsFrom = Instant.distantFuture
   private var complaint: String?
 
@@ -130,13 +132,17 @@ package final class VotersKeeper: @unchecked Sendable {
       attempt { if let lease = next.lease { try raise(to: lease) } }
       followRecovery()
       tellOthers()
+      if !isStepping { step() }
     }
   }
 
   package func connected(_ peer: NodeName) { queue.async { [self] in toldAt = Instant(nanoseconds: 0) } }
   package func disconnected(_ peer: NodeName) { queue.async { [self] in standings[peer] = nil } }
   package func receive(_ message: VotersMessage, from peer: NodeName) {
-    queue.async { [self] in attempt { try handle(message, from: peer) } }
+    queue.async { [self] in
+      attempt { try handle(message, from: peer) }
+      if !isStepping { step() }
+    }
   }
 
   // MARK: On the queue
@@ -156,9 +162,9 @@ package final class VotersKeeper: @unchecked Sendable {
   }
 
   private func step() {
-    guard isRunning else { return }
+    isStepping = isRunning && isNeeded
+    guard isStepping else { return }
     queue.asyncAfter(deadline: .now() + .nanoseconds(Int(Self.stepInterval.nanoseconds))) { [self] in step() }
-    guard isNeeded else { return }
     let now = Clock.monotonic
     if told != standing || now - toldAt >= Self.tellInterval { tellOthers() }
     attempt { try lead(now) }

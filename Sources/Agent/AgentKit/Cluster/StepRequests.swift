@@ -6,9 +6,16 @@ package final class StepRequests: Sendable {
   private let signals = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
   /// Nil after the last step.
   private let waiting = Mutex<[CheckedContinuation<Void, Never>]?>([])
+  private let hasChange: Atomic<Bool> = Atomic(false)
 
-  /// A step follows soon. Requests that come close together share one.
-  package func post() { signals.continuation.yield() }
+  /// Something has changed, and a step follows soon. Requests that come close together share one.
+  package func post() {
+    hasChange.store(true, ordering: .sequentiallyConsistent)
+    signals.continuation.yield()
+  }
+
+  /// Only time has passed, and a step follows soon.
+  package func tick() { signals.continuation.yield() }
 
   /// Returns after a step that began after this call, or at once if the agent stops.
   package func perform() async {
@@ -18,10 +25,10 @@ package final class StepRequests: Sendable {
   }
 
   /// Runs one step at a time, until the task is cancelled.
-  package func serve(_ step: @Sendable () async -> Void) async {
+  package func serve(_ step: @Sendable (_ isChange: Bool) async -> Void) async {
     for await _ in signals.stream {
       let served = waiting.withLock { exchange(&$0, with: []) }
-      await step()
+      await step(hasChange.exchange(false, ordering: .sequentiallyConsistent))
       for continuation in served ?? [] { continuation.resume() }
     }
     for continuation in waiting.withLock({ $0.take() }) ?? [] { continuation.resume() }

@@ -34,6 +34,8 @@ package struct NodeView: Sendable {
   package var isStopping = false
   /// By VIP: the failure of its hook's last run.
   package var hookFailures: [String: String] = [:]
+  /// Grows with each update, unless a child's status only repeats the one before.
+  package var revision: UInt64 = 0
   /// See `BusyPort`.
   package var busyEndpoints: Set<Endpoint> = []
 

@@ -35,7 +35,7 @@ package protocol AgentPart: Sendable {
 
   /// All parts get all events, one at a time. Slow work belongs into a task of its own.
   func receive(_ event: PeerEvent) async
-  /// A member steps after every change and twice a second. A step must not wait for a peer or for `StepRequests`.
+  /// A member steps after every change, and at the times of `StepPace`. A step must not wait for a peer or for `StepRequests`.
   func step(_ step: inout ClusterStep) async
   /// Comes on the supervisor's thread, and must not wait.
   func hear(_ notice: ChildNotice)
@@ -111,6 +111,8 @@ package struct ClusterStep: Sendable {
   package let intents: Intents
   /// This member's report, which the parts fill in.
   package var report: NodeReport
+  /// A part sets this while it waits for a deadline, or polls something. The next step then comes after `StepPace.busyInterval`.
+  package var hasDeadline: Bool = false
 
   package init(node: NodeName, intents: Intents) {
     self.intents = intents

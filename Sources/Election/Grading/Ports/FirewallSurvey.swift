@@ -4,7 +4,7 @@ package import Control
 package import Findings
 package import Primitives
 
-package struct FirewallSurvey: Sendable {
+package struct FirewallSurvey: Equatable, Sendable {
   package struct Target: Equatable, Sendable {
     package let port: VIPPort
     /// Clients arrive on one of these, at `destination`.

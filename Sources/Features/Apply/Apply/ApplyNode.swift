@@ -62,6 +62,12 @@ package struct ApplyNode: Sendable {
   package var record: ApplyRecord { participant.record }
   package var isInTrial: Bool { participant.isInTrial }
 
+  /// A run, a vote or an installation is under way, so its timers need frequent ticks.
+  package func isBusy(now: Instant) -> Bool {
+    run != nil || isInTrial || record.accepted != nil || record.committed != nil && !record.isCurrent
+      || participant.coordinator(now: now) != nil
+  }
+
   /// The reason why a job has been failing for a while.
   package func lastingObstacle(now: Instant) -> String? {
     now - participant.obstacleSince >= .seconds(30) ? participant.obstacle : nil

@@ -66,7 +66,7 @@ actor BGPController: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: own == nil ? .seconds(1) : Self.tick)) != nil { await advance() }
+      while (try? await Task.sleep(untilPollEvery: own == nil ? .seconds(1) : Self.tick)) != nil { await advance() }
     }
   }
 

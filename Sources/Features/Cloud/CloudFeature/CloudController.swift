@@ -55,7 +55,7 @@ actor CloudController: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: advance() ? Self.tick : Self.idleTick)) != nil {
+      while (try? await Task.sleep(untilPollEvery: advance() ? Self.tick : Self.idleTick)) != nil {
         await cancelHarmfulDrain(agent.drains)
       }
     }

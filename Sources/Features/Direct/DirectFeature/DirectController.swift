@@ -73,7 +73,7 @@ final class DirectController: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      repeat { await advance() } while (try? await Task.sleep(for: tick)) != nil
+      repeat { await advance() } while (try? await Task.sleep(untilPollEvery: tick)) != nil
     }
   }
 

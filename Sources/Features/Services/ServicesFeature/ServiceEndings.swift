@@ -41,6 +41,8 @@ final class ServiceEndings: AgentPart, ClusterReading {
 
   func step(_ step: inout ClusterStep) {
     let (me, all): (NodeName, [ServiceConfiguration]) = (plan.node, roster.lists.all)
+    // The coordinator's step follows the replicas' positions, and times its probes.
+    if !all.isEmpty || !plan.services.isEmpty { step.hasDeadline = true }
     let reports: [NodeName: NodeReport] = all.isEmpty ? [:] : freshReports.filter { $0.key != me }
     for name in all.map(\.name) where ProtocolLevel.floor < .numbered {
       let lacks: [NodeName: Bool] = reports.mapValues { $0.services?.contains { $0.name == name } != true }

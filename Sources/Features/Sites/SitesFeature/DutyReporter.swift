@@ -24,6 +24,7 @@ actor DutyReporter: AgentPart {
 
   func step(_ step: inout ClusterStep) {
     step.report.siteDuties = nil
+    if keeper.current?.plan.dns.isOneCluster == true { step.hasDeadline = true }
     reportDuties(&step)
     guard keeper.current?.plan.dns.isOneCluster == true, let conditions = keeper.shown?.conditions, !conditions.isEmpty
     else { return }

@@ -61,7 +61,7 @@ actor SteeringController: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: isActive ? Self.tick : .seconds(1))) != nil { await advance() }
+      while (try? await Task.sleep(untilPollEvery: isActive ? Self.tick : .seconds(1))) != nil { await advance() }
     }
   }
 

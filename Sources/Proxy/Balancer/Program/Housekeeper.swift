@@ -115,11 +115,11 @@ struct Housekeeper: ~Copyable {
       if now >= watch.nextLook { try lookAtWorkers(now) }
       if now >= names.nextRound { resolver.ask(names.beginRound(now)) }
       if registry.hasProven || holdsMayEnd { useAddresses(now) }
-      showLife()
       if now >= nextStatus {
         plane.shared.idle.sweep(now)
         sendStatus(now)
       }
+      showLife()
       backlog.flush(to: control)
       if isStopping && endedWorkers.count == plane.mailboxes.count { return }
       if !isStopping && !endedWorkers.isEmpty {

@@ -14,13 +14,20 @@ struct ReportQueue {
 
   private var waiting: [[UInt8]] = []
   private var sentAt = Instant(nanoseconds: 0)
+  private var statusFilter: StatusFilter<BalancerStatus> = StatusFilter()
 
   var isEmpty: Bool { waiting.isEmpty }
   var count: Int { waiting.count }
 
   func needsSignOfLife(_ now: Instant) -> Bool { isEmpty && now - sentAt >= Self.longestSilence }
 
+  /// Drops most statuses that only repeat the last one. After any other report, the agent may wait for a newer status.
   mutating func append(_ report: BalancerReport) {
+    if case .status(let status) = report {
+      guard statusFilter.passes(status, now: Clock.monotonic) else { return }
+    } else {
+      statusFilter.forget()
+    }
     let limit: Int =
       switch report {
       case .serverChanged, .poolChanged, .outlier: Self.largestEventCount

@@ -143,6 +143,7 @@ actor ApplyDriver: AgentPart, FileWatching, ClusterReading {
   func step(_ step: inout ClusterStep) {
     if (try? keys?.get()) == nil || place.board.configuration.cluster?.apply != true { loadKeys() }
     if (try? keys?.get()) != nil || proposer != nil || node.isInTrial { tick() }
+    if node.isBusy(now: step.now) { step.hasDeadline = true }
     let missed = keys == nil ? nil : node.missedVersion(now: step.now)
     let gap = missed.map { "it could not install version \($0.serial) of the configuration" }
     versionGap.withLock { $0 = gap }
@@ -242,6 +243,7 @@ actor ApplyDriver: AgentPart, FileWatching, ClusterReading {
       }
       diskProblem = nil
     }
+    if next.isBusy(now: Clock.monotonic), !node.isBusy(now: Clock.monotonic) { cluster.steps.post() }
     node = next
     for effect in effects {
       switch effect {

@@ -21,7 +21,7 @@ struct AddressWatch: AgentPart, ClusterReading {
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown {
       var previous: IPAddress?
-      while (try? await Task.sleep(for: Self.interval)) != nil {
+      while (try? await Task.sleep(untilPollEvery: Self.interval)) != nil {
         let address: IPAddress? = newAddress
         guard exchange(&previous, with: address) != nil, var link: ClusterLink.Settings = plan.link else { continue }
         link.addresses[0] = address ?? link.address

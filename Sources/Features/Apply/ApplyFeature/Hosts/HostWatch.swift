@@ -44,7 +44,7 @@ final class HostWatch: AgentPart, FileWatching, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: Self.interval)) != nil {
+      while (try? await Task.sleep(untilPollEvery: Self.interval)) != nil {
         let diskProblem = await driver.retryDisk()
         let isInTrial = await driver.node.isInTrial
         // A root may be on a network file system that hangs, so no task waits for the result.

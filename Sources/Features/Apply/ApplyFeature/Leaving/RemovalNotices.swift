@@ -94,7 +94,7 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
-      while (try? await Task.sleep(for: Self.interval)) != nil {
+      while (try? await Task.sleep(untilPollEvery: Self.interval)) != nil {
         guard !driver.worker.hasRetired else { continue }
         if let version = await removal() {
           return await driver.worker.retire(version, discardsFiles: isCertain(version))

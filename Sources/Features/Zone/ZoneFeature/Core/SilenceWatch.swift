@@ -23,6 +23,8 @@ final class SilenceWatch: AgentPart, ClusterReading {
   var cluster: Cluster { core.cluster }
 
   func step(_ step: inout ClusterStep) {
+    // Servers fall silent, and report their drains, without a step.
+    if core.zone.withDesk({ !$0.register.records.isEmpty }) { step.hasDeadline = true }
     observe(step.intents, now: step.now)
     guard nextReport.withLock({ $0 }) <= step.now else { return }
     nextReport.withLock { [now = step.now] in $0 = now + ZoneTiming.silenceReport }

@@ -81,6 +81,7 @@ actor RollingKeeper: AgentPart {
     step.report.boot = core.bootID
     step.report.runTargets = underWay.withLock { $0 }
     step.report.hasRollingRun = isUnfinished.load(ordering: .relaxed) ? true : nil
+    if step.report.hasRollingRun == true { step.hasDeadline = true }
     step.report.overdue = overdue.withLock { $0.isEmpty ? nil : $0 }
   }
 

@@ -1,0 +1,20 @@
+// The time of the next step of the parts, if no change causes one earlier.
+
+package import Primitives
+
+/// Parts measure their grace periods in steps. So steps stay frequent after a change, until all short grace periods have ended.
+package struct StepPace: Sendable {
+  package static let busyInterval: TimeSpan = .milliseconds(150)
+  package static let idleInterval: TimeSpan = .seconds(1)
+  /// A part with a later deadline sets `ClusterStep.hasDeadline`, or accepts a delay of up to `idleInterval`.
+  package static let busyAfterChange: TimeSpan = .seconds(16)
+
+  private var busyUntil: Instant
+
+  package init(now: Instant) { busyUntil = now + Self.busyAfterChange }
+
+  package mutating func next(after now: Instant, isChange: Bool, hasDeadline: Bool) -> Instant {
+    if isChange { busyUntil = now + Self.busyAfterChange }
+    return now + (hasDeadline || now < busyUntil ? Self.busyInterval : Self.idleInterval)
+  }
+}

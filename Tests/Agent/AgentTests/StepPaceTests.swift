@@ -1,0 +1,21 @@
+import AgentKit
+import Primitives
+import Testing
+
+@Suite("The pace of the parts' steps")
+struct StepPaceTests {
+  @Test
+  func `steps are frequent after the start, after a change and before a deadline, and otherwise come once a second`() {
+    let start = Instant(nanoseconds: 1_000_000_000)
+    var pace = StepPace(now: start)
+    func pause(at second: Int64, isChange: Bool = false, hasDeadline: Bool = false) -> Int64 {
+      let now: Instant = start + .seconds(second)
+      return (pace.next(after: now, isChange: isChange, hasDeadline: hasDeadline) - now).milliseconds
+    }
+    let pauses: [Int64] = [
+      pause(at: 15), pause(at: 16), pause(at: 20, hasDeadline: true), pause(at: 21), pause(at: 30, isChange: true),
+      pause(at: 45), pause(at: 46),
+    ]
+    #expect(pauses == [150, 1_000, 150, 1_000, 150, 150, 1_000])
+  }
+}
