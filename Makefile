@@ -24,7 +24,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas costs test test-all unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-wide bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable release-check release clean test-upgrade prove judge run
+.PHONY: help dependencies build debug check areas costs test test-all unit integration conformance lint format reference demo-build demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-wide bench-failover bench-idle bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package portable release-check release clean test-upgrade prove judge run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -137,6 +137,9 @@ bench-dns: packages-for-benchmark build  ## DNS answers per second against Debia
 
 bench-failover: packages-for-benchmark build  ## what a client misses at each kind of failover, Afloat against Debian's keepalived: ROUNDS=10
 	@$(SCRIPT) integration/benchmarks/bench_failover.py --rounds $(or $(ROUNDS),10) $(ARGS)
+
+bench-idle: packages-for-benchmark build  ## CPU and wake-ups of an idle node against keepalived with HAProxy, judged by its bar: ARGS="--older DIR"
+	@$(SCRIPT) integration/benchmarks/bench_idle.py $(ARGS)
 
 bench-calm: packages-for-benchmark build  ## whether a calm cluster stays calm: ARGS="--minutes 2 --heartbeat 10ms --busy 8"
 	@$(SCRIPT) integration/benchmarks/bench_calm.py $(ARGS)
