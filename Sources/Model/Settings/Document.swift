@@ -1,8 +1,5 @@
-// YAML text → a small tree with the place of every key and value. Yams (libyaml) does the parsing; this file sets limits
-// (size, depth, expansion of aliases), keeps the positions, and lets repeated keys through as errors of their own, which
-// Yams would report without their places and stop at.
-
-import Yams
+// YAML text → a small tree with the place of every key and value. An alias shares the value of its anchor and adds that value's
+// known size, so the limits hold for the expanded file although nothing is expanded.
 
 struct YAMLValue {
   enum Content {
@@ -36,234 +33,155 @@ struct YAMLPair {
 extension String {
   /// For messages: one line, at most 60 characters.
   var abbreviated: String {
-    let line = String(unicodeScalars.map { $0.value < 32 || $0.value == 127 ? " " : Character($0) })
+    let line = String(unicodeScalars.prefix(1_000).map { $0.value < 32 || $0.value == 127 ? " " : Character($0) })
     return line.count <= 60 ? line : line.prefix(57) + "..."
   }
 }
 
 enum Document {
+  // A file beyond one of these limits is refused. All but the first count an alias as the value that it stands for.
   static let maximumByteCount = 1 << 20
   static let maximumDepth = 32
-  /// Values in the tree after aliases have been expanded.
   static let maximumValueCount = 50_000
-  /// What aliases may blow a file up to.
-  static let maximumExpansion = 100_000.0
-  static let maximumDuplicates = 50
+  /// Of all keys and values. It also holds once `defaults` have been applied.
+  static let maximumTextByteCount = 4 << 20
+  /// Each value below a key has that key in its path.
+  static let maximumKeyByteCount = 1_024
+
+  static let remedyForDepth = "a valid configuration needs at most ten levels"
 
   /// The tree of the only document in `text`, and the problems on the way. Nil if there is nothing to go on with.
   static func parse(_ text: String) -> (root: YAMLValue?, problems: [Problem]) {
-    if let problem = aliasProblem(text) { return (nil, [problem]) }
-    var scalars = Array(text.unicodeScalars)
-    var replaced: [Unicode.Scalar: Unicode.Scalar] = [:]
-    while true {
-      var current = String.UnicodeScalarView()
-      current.append(contentsOf: scalars)
-      do {
-        let parser = try Yams.Parser(yaml: String(current), resolver: .basic, encoding: .utf8)
-        guard let node = try parser.singleRoot() else { return (nil, []) }
-        var builder = TreeBuilder(replaced: replaced)
-        let root = builder.value(node, depth: 0)
-        return (builder.isCutShort ? nil : root, builder.problems)
-      } catch YamlError.duplicatedKeysInMapping(let keys, let context) {
-        // The mark is that of the first of the repeated keys. Give its first letter a private stand-in, so that the key
-        // becomes unique, and parse again; the builder puts the letter back and reports the repetition.
-        let name = keys.first ?? ""
-        let mark = Position(line: context.mark.line, column: context.mark.column)
-        guard replaced.count < maximumDuplicates, let index = keyIndex(of: name, at: mark, in: scalars),
-          let standIn = Unicode.Scalar(UInt32(0xe000 + replaced.count))
-        else {
-          return (nil, [Problem(mark, "\"\(name.abbreviated)\" appears more than once", "keep one")])
-        }
-        replaced[standIn] = scalars[index]
-        scalars[index] = standIn
-      } catch {
-        return (nil, [problem(of: error, text: text)])
-      }
-    }
-  }
-
-  /// Where the first letter of a plain or quoted key stands, or nil if the key is written in another way.
-  private static func keyIndex(of key: String, at mark: Position, in scalars: [Unicode.Scalar]) -> Int? {
-    var line = 1
-    var index = 0
-    while line < mark.line, index < scalars.count {
-      if scalars[index] == "\n"
-        || (scalars[index] == "\r" && !(index + 1 < scalars.count && scalars[index + 1] == "\n"))
-      {
-        line += 1
-      }
-      index += 1
-    }
-    index += mark.column - 1
-    guard index < scalars.count else { return nil }
-    if scalars[index] == "\"" || scalars[index] == "'" { index += 1 }
-    let letters = Array(key.unicodeScalars)
-    guard !letters.isEmpty, index + letters.count <= scalars.count,
-      Array(scalars[index..<(index + letters.count)]) == letters
-    else { return nil }
-    return index
-  }
-
-  /// Aliases within aliased values multiply; refuses text whose aliases could expand beyond reason, before anything walks it.
-  private static func aliasProblem(_ text: String) -> Problem? {
-    var anchors = 0
-    var aliases = 0
-    var position = Position(line: 1, column: 0)
-    var lastAlias = Position(line: 1, column: 1)
-    var previous: Unicode.Scalar = "\n"
-    var isComment = false
-    for scalar in text.unicodeScalars {
-      position.column += 1
-      if scalar == "\n" {
-        position = Position(line: position.line + 1, column: 0)
-        isComment = false
-      } else if !isComment {
-        switch previous {
-        case " ", "\t", "\n", "[", "{", ",", "-", ":", "?":
-          if scalar == "&" { anchors += 1 }
-          if scalar == "*" { aliases += 1; lastAlias = position }
-          if scalar == "#" { isComment = true }
-        default: break
-        }
-      }
-      previous = scalar
-    }
-    guard anchors > 0, aliases > 0 else { return nil }
-    var expansion = 1.0
-    for _ in 0..<min(anchors, 64) where expansion <= maximumExpansion {
-      expansion *= Double(aliases) / Double(anchors) + 1
-    }
-    guard expansion > maximumExpansion else { return nil }
-    return Problem(
-      lastAlias, "the file has too many YAML aliases",
-      "\(aliases) aliases of \(anchors) anchors; replace some aliases with their values")
-  }
-
-  private static func problem(of error: any Error, text: String) -> Problem {
-    func located(_ mark: Mark, _ what: String, _ context: YamlError.Context?) -> Problem {
-      let position = Position(line: mark.line, column: mark.column)
-      if what.contains("nesting level") {
-        return Problem(
-          position, "the file nests deeper than \(maximumDepth) levels",
-          "a valid configuration needs at most ten levels")
-      }
-      if what.contains("another document") {
-        return Problem(position, "a second YAML document begins here", "a configuration is one document; remove ---")
-      }
-      var remedy: String?
-      if what.contains("cannot start any token") {
-        remedy = "indent with spaces, and quote text that starts with a special character"
-      } else if what.contains("mapping values are not allowed") {
-        remedy = "check the indentation, and put a space after each colon"
-      } else if what.contains("alias") || context?.text.contains("alias") == true {
-        remedy = "quote text that starts with *: \"*:80\""
-      } else if let context {
-        remedy = "\(context.text) that starts in line \(context.mark.line)"
-      }
-      return Problem(position, "this is not YAML: \(what)", remedy)
-    }
-    switch error {
-    case YamlError.scanner(let context, let problem, let mark, _),
-      YamlError.parser(let context, let problem, let mark, _),
-      YamlError.composer(let context, let problem, let mark, _):
-      return located(mark, problem, context)
-    case YamlError.reader(let problem, let offset, _, _):
-      var position = Position(line: 1, column: 1)
-      for character in text.prefix(offset ?? 0) {
-        position =
-          character.isNewline
-          ? Position(line: position.line + 1, column: 1)
-          : Position(line: position.line, column: position.column + character.unicodeScalars.count)
-      }
-      return Problem(position, "this is not YAML: \(problem)", "remove the control character")
-    default:
-      return Problem(Position(line: 1, column: 1), "this is not YAML: \(error)")
+    var builder = TreeBuilder(events: YAMLEvents(text))
+    do throws(Problem) {
+      let root: YAMLValue? = try builder.document()
+      return (root, builder.problems)
+    } catch {
+      return (nil, [error])
     }
   }
 }
 
-/// Copies Yams' nodes into our tree, within limits.
+extension YAMLValue {
+  /// The bytes of all keys and values.
+  var textByteCount: Int {
+    switch content {
+    case .empty: 0
+    case .scalar(let text, _): text.utf8.count
+    case .sequence(let items): items.reduce(0) { $0 + $1.textByteCount }
+    case .mapping(let pairs): pairs.reduce(0) { $0 + $1.key.utf8.count + $1.value.textByteCount }
+    }
+  }
+}
+
 private struct TreeBuilder {
-  /// Stand-in → the letter that it stands for, for keys that are repeated later.
-  let replaced: [Unicode.Scalar: Unicode.Scalar]
-  var problems: [Problem] = []
-  var isCutShort = false
-  private var count = 0
-
-  init(replaced: [Unicode.Scalar: Unicode.Scalar]) { self.replaced = replaced }
-
-  private func position(_ node: Node, or other: Position) -> Position {
-    node.mark.map { Position(line: $0.line, column: $0.column) } ?? other
+  private struct Node {
+    var value: YAMLValue
+    /// Of a scalar, even if it means an empty value. A key needs it.
+    var text: String?
+    /// The levels below it.
+    var height = 0
+    var valueCount = 1
+    var byteCount = 0
   }
 
-  private mutating func stop(_ position: Position, _ message: String, _ remedy: String) {
-    if !isCutShort { problems.append(Problem(position, message, remedy)) }
-    isCutShort = true
+  private let events: YAMLEvents
+  private(set) var problems: [Problem] = []
+  private var anchors: [String: Node] = [:]
+  /// So far, with aliases expanded.
+  private var valueCount = 0
+  private var byteCount = 0
+
+  init(events: YAMLEvents) { self.events = events }
+
+  mutating func document() throws(Problem) -> YAMLValue? {
+    guard case .documentStart = try events.next().kind else { return nil }
+    let root: Node = try node(events.next(), depth: 0)
+    let next: YAMLEvent = try events.next()
+    if case .documentStart = next.kind {
+      throw Problem(next.position, "a second YAML document begins here", "a configuration is one document; remove ---")
+    }
+    return root.value
   }
 
-  mutating func value(_ node: Node, depth: Int) -> YAMLValue {
-    let position = position(node, or: Position(line: 1, column: 1))
-    var result = YAMLValue(position: position, content: .empty)
-    count += 1
-    if count > Document.maximumValueCount {
-      stop(position, "the file has more than \(Document.maximumValueCount) values", "use fewer YAML aliases")
+  /// Adds a node's size to the file's.
+  private mutating func count(_ node: Node, at position: Position, depth: Int) throws(Problem) {
+    valueCount += node.valueCount
+    byteCount += node.byteCount
+    let remedy: String = anchors.isEmpty ? "list fewer entries" : "use fewer YAML aliases"
+    guard valueCount <= Document.maximumValueCount else {
+      throw Problem(position, "the file has more than \(Document.maximumValueCount) values", remedy)
     }
-    if depth > Document.maximumDepth {
-      stop(
-        position, "the file nests deeper than \(Document.maximumDepth) levels",
-        "a valid configuration needs at most ten levels")
+    guard byteCount <= Document.maximumTextByteCount else {
+      throw Problem(position, "the file has more than 4 MiB of text once its aliases are expanded", remedy)
     }
-    if isCutShort { return result }
-    switch node {
-    case .scalar(let scalar):
-      if scalar.tag.description == "tag:yaml.org,2002:binary" {
-        stop(position, "!!binary is not supported", "write the bytes of a TCP check as {hex: \"00d2 ff\"}")
+    guard depth + node.height <= Document.maximumDepth else {
+      throw Problem(position, "the file nests deeper than \(Document.maximumDepth) levels", Document.remedyForDepth)
+    }
+  }
+
+  private mutating func node(_ event: YAMLEvent, depth: Int, isKey: Bool = false) throws(Problem) -> Node {
+    var node = Node(value: YAMLValue(position: event.position, content: .empty))
+    switch event.kind {
+    case .alias(let name):
+      guard let anchored: Node = anchors[name] else {
+        throw Problem(event.position, "this is not YAML: found undefined alias", YAMLEvents.remedyForAlias)
       }
-      let isPlain = scalar.style == .plain || scalar.style == .any
-      if !isPlain || !["", "~", "null", "Null", "NULL"].contains(scalar.string) {
-        result.content = .scalar(restored(scalar.string), isPlain: isPlain)
+      node = anchored
+    case .scalar(let text, let isPlain):
+      (node.text, node.byteCount) = (text, text.utf8.count)
+      if !isPlain || !["", "~", "null", "Null", "NULL"].contains(text) {
+        node.value.content = .scalar(text, isPlain: isPlain)
       }
-    case .sequence(let sequence):
-      var values: [YAMLValue] = []
-      for element in sequence where !isCutShort { values.append(value(element, depth: depth + 1)) }
-      result.content = .sequence(values)
-    case .mapping(let mapping):
-      result.content = .mapping(pairs(mapping, depth: depth))
-    case .alias:
-      stop(position, "this YAML alias has no anchor", "define it with & before its use")
+    case .sequenceStart, .mappingStart, .documentStart, .end: break
     }
-    return result
+    // A key is no value, unless it is wrongly a list or a map.
+    if isKey, node.text != nil { valueCount -= 1 }
+    try count(node, at: event.position, depth: depth)
+    let before: (values: Int, bytes: Int) = (valueCount, byteCount)
+    if case .sequenceStart = event.kind { try addItems(to: &node, depth: depth + 1) }
+    if case .mappingStart = event.kind { try addPairs(to: &node, depth: depth + 1) }
+    node.valueCount += valueCount - before.values
+    node.byteCount += byteCount - before.bytes
+    if let name: String = event.anchor { anchors[name] = node }
+    return node
   }
 
-  private func restored(_ text: String) -> String {
-    guard !replaced.isEmpty, text.unicodeScalars.contains(where: { replaced[$0] != nil }) else { return text }
-    var view = String.UnicodeScalarView()
-    view.append(contentsOf: text.unicodeScalars.map { replaced[$0] ?? $0 })
-    return String(view)
+  private mutating func addItems(to list: inout Node, depth: Int) throws(Problem) {
+    var items: [YAMLValue] = []
+    while let event: YAMLEvent = try events.nextInside() {
+      let item: Node = try node(event, depth: depth)
+      list.height = max(list.height, item.height + 1)
+      items.append(item.value)
+    }
+    list.value.content = .sequence(items)
   }
 
-  /// The pairs in the order of the file; of repeated keys the last counts and the others are problems.
-  private mutating func pairs(_ mapping: Node.Mapping, depth: Int) -> [YAMLPair] {
-    var pairs: [YAMLPair] = []
-    var lines: [String: Int] = [:]
-    for (keyNode, valueNode) in mapping where !isCutShort {
-      let keyPosition = position(keyNode, or: Position(line: 1, column: 1))
-      guard case .scalar(let scalar) = keyNode else {
-        problems.append(Problem(keyPosition, "a key must be a single word", "lists and maps cannot be keys"))
+  /// The pairs are in the order of the file. Of repeated keys the last counts, and each repetition is a problem.
+  private mutating func addPairs(to map: inout Node, depth: Int) throws(Problem) {
+    var pairs: [YAMLPair?] = []
+    var places: [String: Int] = [:]
+    while let event: YAMLEvent = try events.nextInside() {
+      let name: Node = try node(event, depth: depth, isKey: true)
+      var child: Node = try node(events.next(), depth: depth)
+      map.height = max(map.height, child.height + 1)
+      let position: Position = name.value.position
+      guard let key: String = name.text else {
+        problems.append(Problem(position, "a key must be a single word", "lists and maps cannot be keys"))
         continue
       }
-      let key = restored(scalar.string)
-      var child = value(valueNode, depth: depth + 1)
-      // An empty value has its mark behind the colon or on the next line; what the operator sees is the key.
-      if case .empty = child.content { child.position = keyPosition }
-      if let line = lines[key] {
-        problems.append(
-          Problem(keyPosition, "\"\(key.abbreviated)\" appears more than once", "it is in line \(line) too; keep one"))
-        pairs.removeAll { $0.key == key }
+      guard key.utf8.count <= Document.maximumKeyByteCount else {
+        throw Problem(position, "this key has more than \(Document.maximumKeyByteCount) bytes", "shorten it")
       }
-      lines[key] = keyPosition.line
-      pairs.append(YAMLPair(key: key, keyPosition: keyPosition, value: child))
+      // An empty value has its mark behind the colon or on the next line; what the operator sees is the key.
+      if case .empty = child.value.content { child.value.position = position }
+      if let place: Int = places.updateValue(pairs.count, forKey: key), let line: Int = pairs[place]?.keyPosition.line {
+        problems.append(
+          Problem(position, "\"\(key.abbreviated)\" appears more than once", "it is in line \(line) too; keep one"))
+        pairs[place] = nil
+      }
+      pairs.append(YAMLPair(key: key, keyPosition: position, value: child.value))
     }
-    return pairs
+    map.value.content = .mapping(pairs.compactMap(\.self))
   }
 }

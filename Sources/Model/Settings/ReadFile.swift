@@ -13,6 +13,12 @@ extension Reader {
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
     let defaults = self.defaults(in: root)
     let merged = defaults?.applied(to: root)
+    if merged?.root.textByteCount ?? 0 > Document.maximumTextByteCount {
+      return add(
+        root.pairs.first { $0.key == "defaults" }?.keyPosition ?? root.position,
+        "the file has more than 4 MiB of text once its listeners and pools have inherited the defaults",
+        "move long values from defaults to the entries that need them")
+    }
     remarks += merged?.remarks ?? []
     let file = Field(path: "", keyPosition: root.position, value: merged?.root ?? root)
     guard

@@ -32,7 +32,7 @@ import Testing
     }
     #expect(
       errors(bomb) == [
-        "afloat.yaml:12:52: the file has too many YAML aliases (99 aliases of 12 anchors; replace some aliases with their values)"
+        "afloat.yaml:5:30: the file has more than 50000 values (use fewer YAML aliases)"
       ])
   }
 
@@ -42,6 +42,46 @@ import Testing
     let lines = errors(list + uses)
     #expect(lines.count == 1)
     #expect(lines[0].contains("the file has more than 50000 values (use fewer YAML aliases)"))
+  }
+
+  @Test func `many aliases of a few small anchors are accepted`() {
+    let shared: KeyValuePairs<String, String> = [
+      "check": "{http: /healthz}", "timeouts": "{connect: 1s}", "retry": "{attempts: 2}", "queue": "{size: 100}",
+      "passive": "{eject: 10s}",
+    ]
+    var text: String = "listeners: {web: {bind: ['*:80'], pool: p0}}\npools:\n"
+    for pool in 0..<100 {
+      text += "  p\(pool):\n    servers: {s1: 192.0.2.20:8080}\n"
+      for (key, value) in shared { text += "    \(key): \(pool == 0 ? "&\(key) \(value)" : "*\(key)")\n" }
+    }
+    #expect(errors(text).isEmpty)
+  }
+
+  @Test(arguments: ["*a", "{*a : 1}", "{<<: *a}"])
+  func `aliases of a long text are refused at the one that exceeds the limit`(_ use: String) {
+    let long: String = use == "{*a : 1}" ? String(repeating: "x", count: 1_000) : String(repeating: "x", count: 100_000)
+    let lines = errors("a: &a \(long)\nb:\n" + String(repeating: "- \(use)\n", count: 5_000))
+    #expect(lines.count == 1)
+    #expect(lines[0].contains("more than 4 MiB of text once its aliases are expanded"))
+    #expect(lines[0].hasPrefix(long.count == 1_000 ? "afloat.yaml:4192:" : "afloat.yaml:43:"))
+  }
+
+  @Test(arguments: [31, 32]) func `a chain of aliases counts as nesting`(_ length: Int) {
+    let lines = errors("a0: &a0 x\n" + (1...length).map { "a\($0): &a\($0) [*a\($0 - 1)]\n" }.joined())
+    #expect(lines.contains { $0.contains("nests deeper than 32 levels") } == (length == 32))
+  }
+
+  @Test(arguments: [10, 100]) func `inherited defaults count as text`(_ poolCount: Int) {
+    let defaults: String = "defaults: {pools: {check: {http: /\(String(repeating: "x", count: 100_000))}}}\n"
+    let lines = errors(defaults + "pools:\n" + (0..<poolCount).map { "  p\($0): {}\n" }.joined())
+    #expect(lines.contains { $0.hasPrefix("afloat.yaml:1:1: the file has more than 4 MiB") } == (poolCount == 100))
+  }
+
+  @Test func `a long key is refused`() {
+    #expect(
+      errors("? \(String(repeating: "k", count: 1_025))\n: 1\n") == [
+        "afloat.yaml:1:3: this key has more than 1024 bytes (shorten it)"
+      ])
   }
 
   @Test("more than a hundred errors are counted") func manyErrors() {

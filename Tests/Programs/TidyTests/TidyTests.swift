@@ -149,7 +149,7 @@ import Testing
     // Only for the declarations that `primitivesOnlyParseAddresses` lists.
     "Primitives": ["Glibc"],
     "APIModel": ["FoundationEssentials"],
-    "Settings": ["Yams", "FoundationEssentials", "Foundation"],
+    "Settings": ["CYaml", "FoundationEssentials", "Foundation"],
     "API": ["Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "ServiceLifecycle", "FoundationEssentials"],
     "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
     "AgentKit": ["Logging", "FoundationEssentials", "Dispatch"],
