@@ -26,17 +26,31 @@ package enum AuthConfiguration: Codable, Equatable, Sendable {
   }
 }
 
+/// A route's reference to an htpasswd file. The users are in the file's one `PasswordList`.
 package struct PasswordFile: Codable, Equatable, Sendable, CustomStringConvertible {
-  package var path: String
-  /// Lines of `USER:HASH`. Empty while the file is unread, and then nobody is admitted.
-  package var entries = ""
-  /// Tells a file without users from an unusable one.
-  package var isRead: Bool = false
+  package let path: String
+  package fileprivate(set) var digest: UInt64 = StableHash.hash("")
+  package fileprivate(set) var hasUsers: Bool = false
+  /// Tells a file without users from an unusable one. Neither admits anybody.
+  package fileprivate(set) var isRead: Bool = false
 
   package init(path: String) { self.path = path }
 
-  var digest: UInt64 { StableHash.hash(entries) }
+  package var description: String { "\(path) (content \(StableHash.fold(digest)))" }
+}
+
+/// The users of one htpasswd file, however many routes name it.
+package struct PasswordList: Codable, Equatable, Sendable, CustomStringConvertible {
+  package let file: PasswordFile
+  /// Lines of `USER:HASH`.
+  package let entries: String
+
+  package init(path: String, entries: String) {
+    var file: PasswordFile = PasswordFile(path: path)
+    (file.digest, file.hasUsers, file.isRead) = (StableHash.hash(entries), !entries.isEmpty, true)
+    (self.file, self.entries) = (file, entries)
+  }
 
   /// A printed configuration must show no hash of a password.
-  package var description: String { "\(path) (content \(StableHash.fold(digest)))" }
+  package var description: String { file.description }
 }

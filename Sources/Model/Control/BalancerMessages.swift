@@ -110,6 +110,8 @@ package struct BalancerConfiguration: Codable, Equatable, Sendable {
   package var directPools: [String] = []
   package var cache: CacheLimits = CacheLimits()
   package var addressLists: [AddressList] = []
+  /// The usable password files.
+  package var passwordLists: [PasswordList] = []
   /// Nil: nobody asks for `ProxyFigures`.
   package var proxyNames: ProxyNames?
   /// The binds that come without sockets, because other programs have their ports.
@@ -196,8 +198,8 @@ package enum BalancerCommand: Codable, Sendable {
   case names([NameOrder])
   /// The whole list; it is repeated before its orders end. A new `serial` is answered by `writersTaken`.
   case writers([WriterOrder], serial: UInt64)
-  /// Answered by `BalancerReport.figures`.
-  case figures(token: UInt64)
+  /// Answered by `BalancerReport.figures`. Without a scope, it asks for everything.
+  case figures(token: UInt64, scope: FiguresScope? = nil)
   /// Answered by `BalancerReport.cache`.
   case cache(CacheRequest, token: UInt64)
   /// Stop accepting, let connections finish within that time, reset what is left, then exit.

@@ -13,6 +13,26 @@ package struct ProxyNames: Codable, Equatable, Sendable {
   package func backend(of pool: String) -> String { pools[pool] ?? pool }
 }
 
+/// The part of the statistics that a command of HAProxy's socket needs. It has no routes.
+package struct FiguresScope: Codable, Equatable, Sendable {
+  package enum Servers: Codable, Equatable, Sendable {
+    /// Only this choice includes the totals of the pools and of their backends.
+    case all
+    case named([String])
+    /// Counted from 0, through all pools of the scope.
+    case place(Int)
+  }
+
+  /// Whole frontends and backends, by Afloat's names.
+  package var listeners: Set<String>
+  package var pools: Set<String>
+  package var servers: Servers
+
+  package init(listeners: Set<String> = [], pools: Set<String> = [], servers: Servers = .all) {
+    (self.listeners, self.pools, self.servers) = (listeners, pools, servers)
+  }
+}
+
 package struct ProxyFigures: Codable, Equatable, Sendable {
   /// Events in the last second, and the most in any second.
   package struct Rate: Codable, Equatable, Sendable {

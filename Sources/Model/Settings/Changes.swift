@@ -34,7 +34,7 @@ extension Configuration {
     ownCluster?.hasDefaultTiming = other.cluster?.hasDefaultTiming ?? false
     let areListenersEqual: Bool =
       areEqual(\.listeners) { $0.name } && areEqual(\.directListeners) { $0.name }
-      && addressListChanges(to: other).isEmpty
+      && addressListChanges(to: other).isEmpty && passwordLists == other.passwordLists
     let isEqual: KeyValuePairs<String, Bool> = [
       "cluster": ownCluster == other.cluster, "vips": areEqual(\.vips) { $0.name },
       "services": areEqual(\.services) { $0.name }, "listeners": areListenersEqual,
@@ -48,10 +48,6 @@ extension Configuration {
 
   /// For the password files and error pages that both configurations name.
   private func contentChanges(to next: Configuration) -> [String] {
-    func passwords(_ one: Configuration) -> [String: PasswordFile] {
-      let files = one.listeners.flatMap(\.routes).compactMap { $0.auth?.passwords }
-      return Dictionary(files.map { ($0.path, $0) }, uniquingKeysWith: { $1 })
-    }
     func pages(_ one: Configuration) -> [String: ErrorPage] {
       var all: [String: ErrorPage] = [:]
       for var page in one.listeners.flatMap(\.errorPages) + one.pools.flatMap(\.errorPages) {
@@ -66,7 +62,7 @@ extension Configuration {
       let (before, after) = (contents(self), contents(next))
       return self[keyPath: paths].keys.filter { next[keyPath: paths][$0] != nil && before[$0] != after[$0] }.sorted()
     }
-    return changed(\.passwordPositions, passwords).map { "password file \($0) changes" }
+    return changed(\.passwordPositions, \.loadedPasswords).map { "password file \($0) changes" }
       + changed(\.checkPasswordPositions, \.checkPasswords).map { "password file \($0) changes" }
       + changed(\.errorPagePositions, pages).map { "error page \($0) changes" }
   }

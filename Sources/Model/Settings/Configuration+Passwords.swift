@@ -1,32 +1,26 @@
 // The htpasswd files of routes. No message repeats a line of such a file, because it may hold a password.
 
-import Control
+package import Control
 import Primitives
 
 extension Configuration {
-  private static let maximumPasswordFileByteCount = 1 << 20
-  /// Of all routes together. Each route has a copy of its file.
+  /// Of all files together. A file counts once, however many routes name it.
   private static let maximumPasswordByteCount = 16 << 20
 
   /// With `mayLackFiles` an absent file is only a warning, and with `mustStart` any unusable one. Its routes then admit nobody.
   mutating func loadPasswords(mayLackFiles: Bool, mustStart: Bool, read: ReadFile) -> [Problem] {
     var (problems, byteCount): ([Problem], Int) = ([], 0)
+    var files: [String: PasswordFile] = [:]
     for (path, position) in passwordPositions.sorted(by: { $0.key < $1.key }) {
       do throws(FileFault) {
-        let file = try Self.passwords(at: path, read: read)
-        if file.entries.isEmpty {
-          warnings.append("the password file \(path) has no users, so its routes admit nobody")
-        }
-        for index in listeners.indices {
-          for (place, route) in listeners[index].routes.enumerated() {
-            guard case .basic(let named, let realm)? = route.auth, named.path == path else { continue }
-            listeners[index].routes[place].auth = .basic(file, realm: realm)
-            byteCount += file.entries.utf8.count
-          }
-        }
-        guard byteCount <= Self.maximumPasswordByteCount else {
-          throw FileFault(cause: "the password files of all routes total more than 16 MiB", isAbsent: false)
-        }
+        let excess = FileFault(cause: "the password files total more than 16 MiB", isAbsent: false)
+        guard byteCount <= Self.maximumPasswordByteCount else { throw excess }
+        let list: PasswordList = try PasswordList(path: path, read: read)
+        byteCount += list.entries.utf8.count
+        guard byteCount <= Self.maximumPasswordByteCount else { throw excess }
+        if !list.file.hasUsers { warnings.append("the password file \(path) has no users, so its routes admit nobody") }
+        passwordLists.append(list)
+        files[path] = list.file
       } catch {
         let words = "cannot use the password file \(path): \(error.cause)"
         if mustStart || error.isAbsent && mayLackFiles {
@@ -36,30 +30,54 @@ extension Configuration {
         }
       }
     }
+    for index in listeners.indices where !files.isEmpty {
+      for (place, route) in listeners[index].routes.enumerated() {
+        guard case .basic(let named, let realm)? = route.auth, let file = files[named.path] else { continue }
+        listeners[index].routes[place].auth = .basic(file, realm: realm)
+      }
+    }
     return problems
   }
 
-  /// A message for each password file that differs from the one in force.
-  package func outdatedPasswords(read: ReadFile) -> [String] {
-    let loaded = listeners.flatMap { $0.routes.compactMap(\.auth?.passwords) }
+  /// By path.
+  var loadedPasswords: [String: PasswordFile] {
+    Dictionary(passwordLists.map { ($0.file.path, $0.file) }) { first, _ in first }
+  }
+
+  /// A message for each password file that differs from the one in force. `current` returns the state of the file at a path.
+  package func outdatedPasswords(_ current: (String) -> Result<PasswordFile, FileFault>) -> [String] {
+    let loaded: [String: PasswordFile] = loadedPasswords
     return passwordPositions.keys.sorted().compactMap { path in
-      do throws(FileFault) {
-        if loaded.contains(try Self.passwords(at: path, read: read)) { return nil }
-        return
-          "the password file \(path) has changed, but Afloat still uses the previous version (run afloat apply or afloat reload)"
-      } catch {
-        let isLocked = loaded.contains(PasswordFile(path: path))
-        return
-          "cannot use the password file \(path): \(error.cause); its routes admit nobody\(isLocked ? "" : " after the next start")"
+      switch current(path) {
+      case .success(let file):
+        file == loaded[path]
+          ? nil
+          : "the password file \(path) has changed, but Afloat still uses the previous version (run afloat apply or afloat reload)"
+      case .failure(let error):
+        "cannot use the password file \(path): \(error.cause); its routes admit nobody"
+          + (loaded[path] == nil ? "" : " after the next start")
       }
     }
   }
+}
 
-  private static func passwords(at path: String, read: ReadFile) throws(FileFault) -> PasswordFile {
+extension PasswordFile {
+  /// The state of the file on the disk.
+  package static func current(at path: String, read: ReadFile) -> Result<PasswordFile, FileFault> {
+    do throws(FileFault) { return .success(try PasswordList(path: path, read: read).file) } catch {
+      return .failure(error)
+    }
+  }
+}
+
+extension PasswordList {
+  private static let maximumByteCount = 1 << 20
+
+  fileprivate init(path: String, read: ReadFile) throws(FileFault) {
     func refusal(_ cause: String) -> FileFault { FileFault(cause: cause, isAbsent: false) }
-    let bytes = try read(path, maximumPasswordFileByteCount).bytes
-    guard bytes.count <= maximumPasswordFileByteCount else { throw refusal("it is larger than 1 MiB") }
-    var (file, users) = (PasswordFile(path: path), Set<Substring>())
+    let bytes = try read(path, Self.maximumByteCount).bytes
+    guard bytes.count <= Self.maximumByteCount else { throw refusal("it is larger than 1 MiB") }
+    var (entries, users) = ("", Set<Substring>())
     let lines = bytes.dropFirst(bytes.starts(with: [0xef, 0xbb, 0xbf]) ? 3 : 0).split(
       separator: 10, omittingEmptySubsequences: false)
     for (number, raw) in zip(1..., lines) {
@@ -72,16 +90,15 @@ extension Configuration {
       let rest = line.dropFirst(user.count + 1)
       // A comment may follow a hash, as in nginx.
       let hash = rest.hasPrefix("{PLAIN}") ? rest : rest.prefix { $0 != ":" }
-      guard (1...255).contains(user.utf8.count), isHash(hash) else {
+      guard (1...255).contains(user.utf8.count), Self.isHash(hash) else {
         throw refusal("its line \(number) is not USER:HASH with a supported hash (write it with htpasswd -B)")
       }
       guard users.insert(user).inserted else {
         throw refusal("its line \(number) repeats a user (keep one line for each user)")
       }
-      file.entries += "\(user):\(hash)\n"
+      entries += "\(user):\(hash)\n"
     }
-    file.isRead = true
-    return file
+    self.init(path: path, entries: entries)
   }
 
   /// The lengths catch a hash that a shell has cut, or that has doubled dollar signs.

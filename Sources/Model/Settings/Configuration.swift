@@ -101,6 +101,8 @@ package struct Configuration: Equatable, Sendable {
   package var checkScripts: [CheckScript] = []
   var errorPagePositions: [String: Position] = [:]
   var passwordPositions: [String: Position] = [:]
+  /// The usable password files, sorted by path. Empty until the files are loaded.
+  package var passwordLists: [PasswordList] = []
   var checkPasswordPositions: [String: Position] = [:]
   /// By path. Empty until the files are loaded.
   var checkPasswords: [String: String] = [:]
@@ -292,6 +294,7 @@ package struct Configuration: Equatable, Sendable {
     settings.dns = dns?.isWitness == true ? nil : dns
     settings.cache = balancer.cache
     settings.addressLists = addressLists
+    settings.passwordLists = passwordLists
     settings.proxyNames = haproxy.isServed ? haproxy.names.proxies : nil
     settings.directPools = directPools
     return settings

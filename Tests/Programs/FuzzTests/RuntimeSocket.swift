@@ -29,7 +29,7 @@ public func fuzzRuntimeSocket(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt
   let text = String(decoding: bytes.prefix(64), as: UTF8.self)
   let row = StatisticsRow(.server, proxy: text, number: 1, server: (text, 1))
   let plain = StatisticsRow(.server, proxy: "a", number: 1, server: ("a", 1))
-  for case .ask(.showStat(let filter, _)) in whole { _ = filter.select([row]) }
+  for case .ask(.showStat(let filter, _)) in whole { _ = filter.admits(row) }
   for format in [StatisticsText.Format.csv, .typed, .json] {
     let lines = [row, plain].map { StatisticsText.text([$0], as: format).utf8.count { $0 < 32 } }
     precondition(lines[0] == lines[1], "a name began a line")

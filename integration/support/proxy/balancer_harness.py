@@ -309,7 +309,8 @@ class Balancer:
         theirs.close()
         self._configuration = {
             "node": node, "threads": threads, "cookieKeys": [bytes(range(16))], "listeners": listeners, "pools": pools,
-            "directPools": [], "addressLists": [], "cache": {"memory": 128 << 20, "largest": 2 << 20},
+            "directPools": [], "addressLists": [], "passwordLists": [],
+            "cache": {"memory": 128 << 20, "largest": 2 << 20},
         }  # fmt: skip
         self.revision, self._token = 0, 0
         if log is not None:

@@ -60,9 +60,14 @@ package struct APIEnvironment: RunningAgent {
     return answer
   }
 
-  package func sources() async -> APISources {
-    var sources = APISources(
+  /// Without the contributions of the parts.
+  var ownSources: APISources {
+    APISources(
       node: node, version: Software.version, started: started, configuration: configuration, view: controls.view)
+  }
+
+  package func sources() async -> APISources {
+    var sources: APISources = ownSources
     sources.drains = await drains.drains()
     sources.now = APITime(unixNanoseconds: Clock.unixNanoseconds)
     for part in parts { await part.contribute(to: &sources) }

@@ -16,10 +16,12 @@ extension APIRoutes {
     }
     if kept != nil, !isInPool { return ["\(order.server) is cut off, so this takes effect only if it returns"] }
     guard order.state == .drain || order.state == .maint || order.weight == 0 else { return [] }
-    let others: [APIServer] = await agent.sources().pools.filter { $0.name == order.pool }.flatMap(\.servers)
+    let pool: PoolConfiguration? = agent.configuration.pools.first { $0.name == order.pool }
+    // The parts add nothing to a pool's servers but its writer.
+    let sources: APISources = pool?.balance == .one ? await agent.sources() : agent.ownSources
+    let others: [APIServer] = pool.map(sources.described(pool:))?.servers ?? []
     let isLast: Bool = !others.contains { $0.name != order.server && $0.takesNewClients && !$0.isOutlier }
-    let remedy: String =
-      agent.configuration.pools.first { $0.name == order.pool }?.sentinelRemedy.map { ": \($0)" } ?? ""
+    let remedy: String = pool?.sentinelRemedy.map { ": \($0)" } ?? ""
     return try await agent.admit(isForced: order.force) {
       $0.takeOut { $0.name == order.pool && $1.name == order.server }
     }

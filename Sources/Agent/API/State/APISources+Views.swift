@@ -109,46 +109,46 @@ extension APISources {
     return rows.isEmpty ? nil : rows
   }
 
-  package var pools: [APIPool] {
-    configuration.pools.map { pool in
-      let status = view.balancer?.pools.first { $0.name == pool.name }
-      let byName = status?.byName ?? [:]
-      var shown = APIPool(
-        name: pool.name,
-        // Those that the balancer has found, where the file names none.
-        servers: (pool.discovery == nil ? pool.servers : status?.servers.map(\.configuration) ?? []).map { server in
-          guard let seen = byName[server.name] else {
-            return APIServer(
-              name: server.name, address: server.authority, hostName: server.hostName,
-              state: balancerDown == nil ? .starting : .down,
-              weight: server.weight, connections: 0, requests: 0, failures: 0, lastCheck: balancerDown ?? "",
-              member: server.member?.text)
-          }
-          var shown = APIServer(
-            name: server.name,
-            address: seen.endpoint.address.isUnspecified ? server.authority : seen.endpoint.description,
-            hostName: server.hostName,
-            state: APIServer.State(rawValue: seen.state.rawValue) ?? .down, weight: seen.weight,
-            connections: seen.connections, requests: seen.requests, failures: seen.failures, lastCheck: seen.lastCheck,
-            member: server.member?.text, requestsPerSecond: (seen.requestsPerSecond * 100).rounded() / 100)
-          (shown.exclusion, shown.abandoned) = (seen.exclusion, seen.abandoned)
-          return shown
-        })
-      (shown.label, shown.expectUp) = (pool.labelled?.label, pool.expectUp)
-      shown.writer = self.shown.pools.first { $0.name == pool.name }?.writer
-      if let writer: String = shown.writer?.server {
-        for (place, server) in shown.servers.enumerated() where [.up, .backup].contains(server.state) {
-          shown.servers[place].state = server.name == writer ? .up : .backup
+  package var pools: [APIPool] { configuration.pools.map(described(pool:)) }
+
+  func described(pool: PoolConfiguration) -> APIPool {
+    let status = view.balancer?.pools.first { $0.name == pool.name }
+    let byName = status?.byName ?? [:]
+    var shown = APIPool(
+      name: pool.name,
+      // Those that the balancer has found, where the file names none.
+      servers: (pool.discovery == nil ? pool.servers : status?.servers.map(\.configuration) ?? []).map { server in
+        guard let seen = byName[server.name] else {
+          return APIServer(
+            name: server.name, address: server.authority, hostName: server.hostName,
+            state: balancerDown == nil ? .starting : .down,
+            weight: server.weight, connections: 0, requests: 0, failures: 0, lastCheck: balancerDown ?? "",
+            member: server.member?.text)
         }
+        var shown = APIServer(
+          name: server.name,
+          address: seen.endpoint.address.isUnspecified ? server.authority : seen.endpoint.description,
+          hostName: server.hostName,
+          state: APIServer.State(rawValue: seen.state.rawValue) ?? .down, weight: seen.weight,
+          connections: seen.connections, requests: seen.requests, failures: seen.failures, lastCheck: seen.lastCheck,
+          member: server.member?.text, requestsPerSecond: (seen.requestsPerSecond * 100).rounded() / 100)
+        (shown.exclusion, shown.abandoned) = (seen.exclusion, seen.abandoned)
+        return shown
+      })
+    (shown.label, shown.expectUp) = (pool.labelled?.label, pool.expectUp)
+    shown.writer = self.shown.pools.first { $0.name == pool.name }?.writer
+    if let writer: String = shown.writer?.server {
+      for (place, server) in shown.servers.enumerated() where [.up, .backup].contains(server.state) {
+        shown.servers[place].state = server.name == writer ? .up : .backup
       }
-      // The link is the check of a way to another site.
-      if let site = configuration.dns?.detours.first(where: { $0.via == pool.name })?.site,
-        let absence = self.shown.dns?.sites.first(where: { $0.name == site })?.absence
-      {
-        (shown.servers[0].state, shown.servers[0].lastCheck) = (.down, absence)
-      }
-      return shown
     }
+    // The link is the check of a way to another site.
+    if let site = configuration.dns?.detours.first(where: { $0.via == pool.name })?.site,
+      let absence = self.shown.dns?.sites.first(where: { $0.name == site })?.absence
+    {
+      (shown.servers[0].state, shown.servers[0].lastCheck) = (.down, absence)
+    }
+    return shown
   }
 
   package var listeners: [APIListener] {

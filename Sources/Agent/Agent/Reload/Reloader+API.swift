@@ -42,9 +42,20 @@ extension Reloader {
           "the host's name is now \(Host.name), so the agent would not start as \(sources.node)",
           remedy: "restore the host's name"))
     }
-    sources.conditions += sources.configuration.outdatedPasswords(read: ConfigurationFiles.read)
+    let configuration: Configuration = sources.configuration
+    sources.conditions += passwords.use { configuration.outdatedPasswords($0) }
       .map { Condition(.passwordsOutdated, node, $0) }
-    sources.conditions += addressLists.differences(from: sources.configuration.addressLists)
-      .map { Condition(.addressListOutdated, node, $0) }
+    sources.conditions += addressLists.use { file in
+      configuration.addressLists.compactMap { Self.difference(of: $0, from: file($0.path)) }
+    }.map { Condition(.addressListOutdated, node, $0) }
+  }
+
+  private static func difference(of list: AddressList, from file: AddressFile) -> String? {
+    if let error = file.errors.first {
+      return "\(error); the list's routes refuse all clients\(list.isUsable ? " after the next start" : "")"
+    }
+    return file.list == list
+      ? nil
+      : "the address list \(list.path) has changed, but Afloat has not loaded it (run afloat apply or afloat reload)"
   }
 }

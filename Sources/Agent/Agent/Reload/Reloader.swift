@@ -17,7 +17,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   nonisolated let options: AgentOptions
   nonisolated let board: ConfigurationBoard
   nonisolated let history: ConfigurationHistory
-  nonisolated let addressLists = AddressListWatch()
+  nonisolated let addressLists = ParsedFiles<AddressFile> { AddressFile(path: $0, read: $1) }
+  nonisolated let passwords = ParsedFiles<Result<PasswordFile, FileFault>> { PasswordFile.current(at: $0, read: $1) }
   private let directories: Directories
   private let supervisor: Supervisor
   private let cluster: Cluster?

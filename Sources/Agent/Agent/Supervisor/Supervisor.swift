@@ -28,7 +28,7 @@ package final class Supervisor: ChildControls {
     case gateChanged(GateView)
     case electorGone(GuardianReport)
     case warning(String)
-    case figures(CheckedContinuation<BalancerFigures, any Error>)
+    case figures(FiguresScope?, CheckedContinuation<BalancerFigures, any Error>)
     /// Without a continuation, nobody waits for the result.
     case cache(CacheRequest, CheckedContinuation<CacheResult, any Error>?)
     case accessLog(OpenedLog?)

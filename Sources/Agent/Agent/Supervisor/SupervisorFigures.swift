@@ -51,9 +51,9 @@ struct PendingReplies<Value: Sendable> {
 }
 
 extension Supervisor {
-  /// All that the balancer has counted. Throws `Refusal` where it does not answer.
-  package func figures() async throws -> BalancerFigures {
-    try await withCheckedThrowingContinuation { continuation in post(.figures(continuation)) }
+  /// The balancer's statistics, or a part of them. Throws `Refusal` if it does not respond.
+  package func figures(of scope: FiguresScope?) async throws -> BalancerFigures {
+    try await withCheckedThrowingContinuation { continuation in post(.figures(scope, continuation)) }
   }
 }
 
@@ -67,10 +67,12 @@ struct BalancerQuestions {
   var nextDeadline: Instant { min(figures.nextDeadline, cache.nextDeadline) }
 
   /// `isPlanned` is false on a node without a balancer.
-  mutating func ask(_ reply: PendingReplies<BalancerFigures>.Reply, isPlanned: Bool, isServing: Bool)
+  mutating func ask(
+    _ scope: FiguresScope?, _ reply: PendingReplies<BalancerFigures>.Reply, isPlanned: Bool, isServing: Bool
+  )
     -> BalancerCommand?
   {
-    if isPlanned { return figures.add(reply, isServing: isServing).map { .figures(token: $0) } }
+    if isPlanned { return figures.add(reply, isServing: isServing).map { .figures(token: $0, scope: scope) } }
     reply.resume(returning: BalancerFigures(taken: Clock.monotonic.nanoseconds))
     return nil
   }

@@ -136,7 +136,7 @@ final class SupervisorLoop {
         PendingMove(request: request, reply: reply).refuse("the agent is stopping", kind: .unavailable)
       case .reload(_, _, let reply), .servers(_, let reply):
         reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
-      case .figures(let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+      case .figures(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
       case .cache(_, let reply): reply?.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
       default: break
       }
@@ -195,8 +195,8 @@ final class SupervisorLoop {
     case .move(let request, let reply): startMove(PendingMove(request: request, reply: reply))
     case .reload(let plan, let sockets, let reply): startReload(plan, sockets, reply)
     case .servers(let plan, let reply): startReload(plan, supervisor.sockets, reply, onlyServers: true)
-    case .figures(let reply):
-      questions.ask(reply, isPlanned: plan.balancer != nil, isServing: balancer.isReady).map { tellBalancer($0) }
+    case .figures(let scope, let reply):
+      questions.ask(scope, reply, isPlanned: plan.balancer != nil, isServing: balancer.isReady).map { tellBalancer($0) }
     case .cache(let request, let reply):
       questions.ask(request, reply, isRunning: balancer.isRunning, isServing: balancer.isReady).map { tellBalancer($0) }
     case .accessLog(let opened):

@@ -84,10 +84,11 @@ package protocol NodeControls: AnyObject, Sendable {
   /// Writes to the durable log; the time is now.
   func record(_ kind: String, subject: String, cause: String)
   /// All that the balancer has counted. Throws `Refusal` where it does not answer.
-  func figures() async throws -> BalancerFigures
+  func figures(of scope: FiguresScope?) async throws -> BalancerFigures
 }
 
 extension NodeControls {
+  package func figures() async throws -> BalancerFigures { try await figures(of: nil) }
   package func deferDrain(of vips: [VIPConfiguration]) {}
   package func setWriters(_ orders: [WriterOrder], serial: UInt64) {}
   package func extendStop(by time: TimeSpan) {}

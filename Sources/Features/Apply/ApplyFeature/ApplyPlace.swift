@@ -31,7 +31,8 @@ struct ApplyPlace: ClusterReading, Sendable {
 
   /// Whether a reload would change anything. Named files may lie outside the directory, where no bundle shows their changes.
   func hasUnloadedFiles(since unixNanoseconds: Int64, _ agent: any RunningAgent) async -> Bool {
-    guard board.configuration.outdatedPasswords(read: ConfigurationFiles.read).isEmpty,
+    guard
+      board.configuration.outdatedPasswords({ PasswordFile.current(at: $0, read: ConfigurationFiles.read) }).isEmpty,
       let running = await agent.configurations.acceptedFile(),
       (try? await changes(ofReloading: running, agent))?.isEmpty == true
     else { return true }

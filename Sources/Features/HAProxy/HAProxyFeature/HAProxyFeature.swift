@@ -1,6 +1,7 @@
 // HAProxy's statistics page and runtime socket, for the tools that were written for them.
 
 package import AgentKit
+internal import Control
 internal import Kernel
 internal import Primitives
 internal import RuntimeAPI
@@ -65,8 +66,11 @@ private struct HAProxyPorts: AgentPart, SidePortProviding {
     // A route sets this header to limit the page to some proxies.
     let scopes: [[Substring]] = request.header("X-Statistics-Scope").map { $0.split(separator: " ") }
     do {
-      return try await source.read { [node = source.node] proxies in
-        let rows: [StatisticsRow] = proxies.rows.filter { row in scopes.allSatisfy { $0.contains(row["pxname"][...]) } }
+      return try await source.read { list in
+        let shown: [ProxyList.Proxy] = list.all.filter { proxy in scopes.allSatisfy { $0.contains(proxy.name[...]) } }
+        return list.select(shown, frontends: true, servers: .all)
+      } _: { [node = source.node] proxies in
+        let rows: [StatisticsRow] = proxies.rows
         guard let format else {
           return PlainResponse(
             200, StatisticsText.page(rows, node: node, refreshes: !options.contains("norefresh")),

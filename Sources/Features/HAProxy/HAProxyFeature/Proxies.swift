@@ -1,4 +1,4 @@
-// The listeners and pools at one moment, grouped and named as HAProxy's proxies were.
+// The selected listeners and pools at one moment, grouped and named as HAProxy's proxies were.
 
 internal import Control
 internal import Primitives
@@ -26,83 +26,91 @@ struct Proxies: Sendable {
   let configuration: Configuration
   let figures: BalancerFigures
   let counts: ProxyFigures
-  private let checks: [PoolStatus]
+  private let selection: ProxyList.Selection
   private let tracker: StatusTracker
-  private let pools: [PoolConfiguration]
+  /// All by name. The places are those in `figures`.
+  private let checks: [String: [ServerStatus]]
+  private let listenerPlaces: [String: Int]
+  private let poolPlaces: [String: Int]
 
-  init(_ configuration: Configuration, _ figures: BalancerFigures, checks: [PoolStatus], tracker: StatusTracker) {
-    let hidden: Set<String> = configuration.statisticsPools
-    (self.configuration, self.figures, self.checks, self.tracker) = (configuration, figures, checks, tracker)
+  init(
+    _ selection: ProxyList.Selection, of configuration: Configuration, _ figures: BalancerFigures, checks: [PoolStatus],
+    tracker: StatusTracker
+  ) {
+    (self.selection, self.configuration, self.figures, self.tracker) = (selection, configuration, figures, tracker)
     counts = figures.proxies ?? ProxyFigures()
-    pools = configuration.pools.filter { !hidden.contains($0.name) }
+    self.checks = Dictionary(checks.map { ($0.name, $0.servers) }) { first, _ in first }
+    listenerPlaces = Dictionary(zip(figures.listeners.map(\.name), 0...)) { first, _ in first }
+    poolPlaces = Dictionary(zip(figures.pools.map(\.name), 0...)) { first, _ in first }
   }
 
   private var section: Configuration.HAProxy { configuration.haproxy }
-  private var names: ProxyNames { section.names.proxies }
 
-  /// Nil if there is no such backend.
-  func servers(of backend: String) -> [Server]? {
-    let own: [PoolConfiguration] = pools(of: backend)
-    guard !own.isEmpty || section.backends[backend] != nil else { return nil }
-    return own.flatMap { pool -> [Server] in
-      let configured = Dictionary(pool.servers.map { ($0.name, $0) }) { first, _ in first }
-      let checked = Dictionary((checks.first { $0.name == pool.name }?.servers ?? []).map { ($0.name, $0) }) {
-        first, _ in first
-      }
-      guard let place: Int = figures.pools.firstIndex(where: { $0.name == pool.name }) else { return [] }
+  /// The selected servers of all selected backends.
+  var servers: [Server] { selection.proxies.flatMap { servers(of: $0) } }
+
+  private func servers(of proxy: ProxyList.Proxy) -> [Server] {
+    proxy.pools.flatMap { own -> [Server] in
+      let pool: PoolConfiguration = configuration.pools[own]
+      guard let place: Int = poolPlaces[pool.name] else { return [] }
+      let shown: [ServerFigures] = figures.pools[place].servers
+      let configured: [ServerConfiguration?] = Self.counterparts(of: shown, in: pool.servers) { $0.name }
+      let checked: [ServerStatus?] = Self.counterparts(of: shown, in: checks[pool.name] ?? []) { $0.name }
       let measured: [ProxyFigures.Upstream] = place < counts.servers.count ? counts.servers[place] : []
-      return figures.pools[place].servers.enumerated().map { index, server in
+      return shown.enumerated().map { index, server in
         Server(
           name: section.names.servers["\(pool.name)/\(server.name)"] ?? server.name, pool: pool, figures: server,
           counts: index < measured.count ? measured[index] : ProxyFigures.Upstream(),
-          configured: configured[server.name], check: checked[server.name],
-          isBackup: pool.name != own[0].name || configured[server.name]?.isBackup == true)
+          configured: configured[index], check: checked[index],
+          isBackup: own != proxy.pools[0] || configured[index]?.isBackup == true)
       }
     }
   }
 
-  private func pools(of backend: String) -> [PoolConfiguration] {
-    pools.filter { names.backend(of: $0.name) == backend }
+  /// The entry with the name of each server. A table is worth its cost only for several servers.
+  private static func counterparts<Entry>(of servers: [ServerFigures], in entries: [Entry], by name: (Entry) -> String)
+    -> [Entry?]
+  {
+    guard servers.count > 1 else { return servers.map { server in entries.first { name($0) == server.name } } }
+    let places: [String: Int] = Dictionary(zip(entries.map(name), 0...)) { first, _ in first }
+    return servers.map { places[$0.name].map { entries[$0] } }
   }
 
+  /// The rows of the selected proxies. Only those within the selection's scope are complete.
   var rows: [StatisticsRow] {
-    var seen: Set<String> = []
-    let all: [String] =
-      configuration.listeners.map { names.frontend(of: $0.name) } + pools.map { names.backend(of: $0.name) }
-      + section.backends.keys.sorted()
     let tcpPools: Set<String> = Set(
-      configuration.listeners.filter { $0.mode == .tcp }.flatMap(\.pools).flatMap(configuration.pools.standIns).map(
-        \.name))
-    return zip(all.filter { seen.insert($0).inserted }, 1...).flatMap {
-      frontendRows($0, $1) + backendRows($0, $1, tcpPools: tcpPools)
-    }
+      Set(configuration.listeners.filter { $0.mode == .tcp }.flatMap(\.pools)).flatMap(configuration.pools.standIns)
+        .map(
+          \.name))
+    return selection.proxies.flatMap { frontendRows($0) + backendRows($0, tcpPools: tcpPools) }
   }
 
-  private func frontendRows(_ proxy: String, _ number: Int) -> [StatisticsRow] {
-    let own: [ListenerConfiguration] = configuration.listeners.filter { names.frontend(of: $0.name) == proxy }
+  private func frontendRows(_ proxy: ProxyList.Proxy) -> [StatisticsRow] {
+    let own: [ListenerConfiguration] = proxy.listeners.map { configuration.listeners[$0] }
     guard let mode: ProxyMode = own.first?.mode else { return [] }
-    var row: StatisticsRow = StatisticsRow(.frontend, proxy: proxy, number: number)
+    var row: StatisticsRow = StatisticsRow(.frontend, proxy: proxy.name, number: proxy.number)
     row.fillFrontend(
-      figures.listeners.filter { listener in own.contains { $0.name == listener.name } },
-      counts.frontends[proxy] ?? ProxyFigures.Frontend(), mode: section.frontends[proxy] ?? mode)
+      own.compactMap { listenerPlaces[$0.name] }.map { figures.listeners[$0] },
+      counts.frontends[proxy.name] ?? ProxyFigures.Frontend(), mode: section.frontends[proxy.name] ?? mode)
     row.add(own.map(\.limits.connections).max() ?? 0, to: "slim")
     return [row]
   }
 
-  private func backendRows(_ proxy: String, _ number: Int, tcpPools: Set<String>) -> [StatisticsRow] {
-    guard let servers: [Server] = servers(of: proxy) else { return [] }
-    let own: [PoolConfiguration] = pools(of: proxy)
-    let mode: ProxyMode = section.backends[proxy] ?? (own.contains { tcpPools.contains($0.name) } ? .tcp : .http)
-    var total: StatisticsRow = StatisticsRow(.backend, proxy: proxy, number: number)
-    total.fillBackend(servers, counts.backends[proxy] ?? ProxyFigures.Upstream(), pool: own.first, mode: mode)
-    for pool in figures.pools where own.contains(where: { $0.name == pool.name }) {
-      total.add(pool.waiting, to: "scur")
-    }
+  private func backendRows(_ proxy: ProxyList.Proxy, tcpPools: Set<String>) -> [StatisticsRow] {
+    guard proxy.isBackend else { return [] }
+    let (name, servers): (String, [Server]) = (proxy.name, servers(of: proxy))
+    let own: [PoolConfiguration] = proxy.pools.map { configuration.pools[$0] }
+    let mode: ProxyMode = section.backends[name] ?? (own.contains { tcpPools.contains($0.name) } ? .tcp : .http)
+    var total: StatisticsRow = StatisticsRow(.backend, proxy: name, number: proxy.number)
+    total.fillBackend(servers, counts.backends[name] ?? ProxyFigures.Upstream(), pool: own.first, mode: mode)
+    for place in own.compactMap({ poolPlaces[$0.name] }) { total.add(figures.pools[place].waiting, to: "scur") }
     let isUp: Bool = own.isEmpty || servers.contains { $0.figures.state.keepsBackendUp(weight: $0.figures.weight) }
-    tracker.fill(&total, of: .backend(proxy), isUp ? .up : .down, countsOutages: !own.isEmpty)
+    tracker.fill(&total, of: .backend(name), isUp ? .up : .down, countsOutages: !own.isEmpty)
     if own.isEmpty { total.add(0, to: "chkdown") }
+    let first: Int = if case .place(let place) = selection.scope.servers { place + 1 } else { 1 }
     return servers.enumerated().map { (place: Int, server: Server) -> StatisticsRow in
-      var row: StatisticsRow = StatisticsRow(.server, proxy: proxy, number: number, server: (server.name, place + 1))
+      var row: StatisticsRow = StatisticsRow(
+        .server, proxy: name, number: proxy.number, server: (server.name, first + place))
       row.fillServer(server, effectiveWeight: tracker.effectiveWeight(of: server), mode: mode)
       tracker.fill(&row, of: server.subject, server.phase, countsOutages: server.pool.check.kind != .none)
       return row

@@ -35,17 +35,24 @@ struct RuntimeDialogue: Dialogue {
   private func carryOut(_ command: RuntimeCommand) async throws -> String {
     switch command {
     case .showStat(let filter, let format):
-      return try await source.read {
-        filter.select($0.rows).map { StatisticsText.text($0, as: format) } ?? "No such proxy."
+      return try await source.read { list in
+        guard let selection = list.select(filter) else { throw Refusal(.notFound, "No such proxy.") }
+        return selection
+      } _: {
+        StatisticsText.text($0.rows.filter(filter.admits), as: format)
       }
     case .showServersState(let backend):
-      return try await source.read { proxies in
-        let rows: [StatisticsRow] = proxies.rows.filter {
-          $0.kind != .frontend && $0["pxname"] == backend ?? $0["pxname"]
-        }
-        return rows.isEmpty && backend != nil ? "Can't find backend." : ServerStateText.text(rows)
+      return try await source.read { list in
+        guard let backend else { return list.select(list.all, frontends: false, servers: .all) }
+        guard let proxy = list.backend(named: backend) else { throw Refusal(.notFound, "Can't find backend.") }
+        return list.select([proxy], frontends: false, servers: .all)
+      } _: {
+        ServerStateText.text($0.rows)
       }
-    case .showInfo: return try await source.read { [source] in source.information($0) }
+    case .showInfo:
+      return try await source.read({ $0.select($0.all, frontends: true, servers: nil) }) { [source] in
+        source.information($0)
+      }
     case .getWeight(let target):
       let server: Proxies.Server = try await find(target)
       return "\(server.figures.weight) (initial \(server.initialWeight))"
@@ -56,8 +63,11 @@ struct RuntimeDialogue: Dialogue {
   }
 
   private func find(_ target: RuntimeCommand.Target) async throws -> Proxies.Server {
-    guard let servers: [Proxies.Server] = try await source.read({ $0.servers(of: target.backend) }) else {
-      throw Refusal(.notFound, "No such backend.")
+    let servers: [Proxies.Server] = try await source.read { list in
+      guard let proxy = list.backend(named: target.backend) else { throw Refusal(.notFound, "No such backend.") }
+      return list.select([proxy], frontends: false, servers: .named(list.ownNames(ofServer: target.server)))
+    } _: {
+      $0.servers
     }
     guard let server = servers.first(where: { $0.name == target.server }) else {
       throw Refusal(.notFound, "No such server.")

@@ -16,13 +16,18 @@ struct StatisticsSource: Sendable {
 
   var node: String { context.plan.node.text }
 
-  /// Throws `Refusal` while the balancer does not respond.
-  func read<Value: Sendable>(_ make: @Sendable (Proxies) -> Value) async throws -> Value {
+  /// Asks the balancer only for the selection. Throws `Refusal` while the balancer does not respond.
+  func read<Value: Sendable>(
+    _ select: @Sendable (ProxyList) throws -> ProxyList.Selection, _ make: @Sendable (Proxies) -> Value
+  ) async throws -> Value {
     try await turnstile.pass {
-      let figures: BalancerFigures = try await context.controls.figures()
+      let list: ProxyList = ProxyList(context.board.configuration)
+      let selection: ProxyList.Selection = try select(list)
+      let figures: BalancerFigures = try await context.controls.figures(of: selection.scope)
       return make(
         Proxies(
-          context.board.configuration, figures, checks: context.controls.view.balancer?.pools ?? [], tracker: tracker))
+          selection, of: list.configuration, figures, checks: context.controls.view.balancer?.pools ?? [],
+          tracker: tracker))
     }
   }
 

@@ -46,12 +46,18 @@ package struct StatisticsFilter: Equatable, Sendable {
     (proxy, self.kinds, self.server) = (words[0], kinds, server)
   }
 
-  /// Nil if the filter has a name that no proxy has. An unknown number only selects nothing.
-  package func select(_ rows: [StatisticsRow]) -> [StatisticsRow]? {
-    guard (Int(proxy) ?? 0) != 0 || rows.contains(where: { $0["pxname"] == proxy }) else { return nil }
-    return rows.filter { row in
-      ["-1", row["iid"], row["pxname"]].contains(proxy) && kinds & 1 << row.kind.rawValue != 0
-        && (server == -1 || row.kind != .server || row["sid"] == "\(server)")
-    }
+  /// An unknown name is an error, whereas an unknown number only selects nothing.
+  package var hasName: Bool { (Int(proxy) ?? 0) == 0 }
+  /// Nil selects all servers.
+  package var serverNumber: Int? { server == -1 ? nil : server }
+
+  package func admits(proxy name: String, number: Int) -> Bool {
+    proxy == "-1" || proxy == name || proxy == "\(number)"
+  }
+  package func admits(_ kind: StatisticsRow.Kind) -> Bool { kinds & 1 << kind.rawValue != 0 }
+
+  /// For a row of an admitted proxy.
+  package func admits(_ row: StatisticsRow) -> Bool {
+    admits(row.kind) && (server == -1 || row.kind != .server || row["sid"] == "\(server)")
   }
 }

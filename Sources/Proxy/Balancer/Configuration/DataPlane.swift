@@ -48,7 +48,7 @@ struct DataPlane {
 
   var budget: ConnectionBudget { ConnectionBudget(configuration, descriptorLimit: descriptorLimit) }
   var layout: Layout { maker.layout }
-  var serversByPool: [Int: [Int]] { maker.serversByPool }
+  var retiredServersByPool: [Int: [Int]] { maker.retiredServersByPool }
 
   init(_ configuration: BalancerConfiguration, adjustments: Adjustments = Adjustments(), vault: TLSVault = TLSVault())
     throws
@@ -330,14 +330,5 @@ struct DataPlane {
 
   func traffic(ofListener slot: Int) -> TrafficSum {
     counters.reduce(into: TrafficSum()) { $0.add($1.listenerTraffic[slot]) }
-  }
-
-  /// By slot of the pool: of all servers that it has or had.
-  var trafficByPool: [Int: TrafficSum] {
-    var sums = pastTraffic
-    for (pool, servers) in maker.serversByPool {
-      for server in servers { sums[pool, default: TrafficSum()].add(traffic(ofServer: server)) }
-    }
-    return sums
   }
 }

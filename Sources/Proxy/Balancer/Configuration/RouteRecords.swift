@@ -91,6 +91,8 @@ struct RouteBuilder {
   let passwords: PasswordChecker?
   /// The address lists, by path.
   let lists: [String: AddressTable]
+  /// The usable password files, by path.
+  var users: [String: PasswordTable] = [:]
   /// See `BalancerConfiguration.ownCookies`.
   var cookies: [String: String] = [:]
   var distinctCookies: [String] = []

@@ -47,6 +47,7 @@ struct SnapshotMaker {
   private var passwords: PasswordChecker?
   /// By path.
   private var lists: [String: AddressListPart] = [:]
+  private var users: [String: PasswordListPart] = [:]
 
   init() {
     let pool = PoolConfiguration(
@@ -110,6 +111,7 @@ struct SnapshotMaker {
     let pairs = zip(configuration.pools, poolList).map { ($0.name, PoolSlot($1)) }
     let pools = Dictionary(pairs, uniquingKeysWith: { first, _ in first })
     take(configuration.addressLists)
+    take(configuration.passwordLists)
     var restOfRoutes = routeList[...]
     for (index, listener) in configuration.listeners.enumerated() {
       let own = Array(restOfRoutes.prefix(listener.routes.count))
@@ -120,7 +122,7 @@ struct SnapshotMaker {
         ListenerSource(
           listener: listener, pools: pools.filter { used.contains($0.key) },
           servedBy: listener.servedByHeader.flatMap { headers.firstIndex(of: $0) } ?? -1, routeSlots: own,
-          lists: lists.filter { files.contains($0.key) },
+          lists: lists.filter { files.contains($0.key) }, users: users(of: listener),
           cookies: [listener].hasCache ? configuration.ownCookies.filter { used.contains($0.key) } : [:],
           distinctCookies: distinctCookies),
         slot: listenerList[index])
@@ -145,6 +147,21 @@ struct SnapshotMaker {
     lists = [:]
     for list in next where list.isUsable {
       lists[list.path] = known[list.path]?.list == list ? known[list.path] : AddressListPart(list)
+    }
+  }
+
+  private mutating func take(_ next: [PasswordList]) {
+    let known = users
+    users = [:]
+    for list in next {
+      let path: String = list.file.path
+      users[path] = known[path]?.list == list ? known[path] : PasswordListPart(list)
+    }
+  }
+
+  private func users(of listener: ListenerConfiguration) -> [String: PasswordListPart] {
+    listener.routes.reduce(into: [:]) { parts, route in
+      if let path: String = route.auth?.passwords?.path { parts[path] = users[path] }
     }
   }
 
@@ -240,6 +257,11 @@ struct SnapshotMaker {
   /// Slots of all servers of each pool, removed ones that are still used included.
   var serversByPool: [Int: [Int]] {
     Dictionary(grouping: servers.indices.filter { servers[$0] != nil }) { servers[$0]?.record.pool.offset ?? -1 }
+  }
+
+  /// Only the removed ones among them.
+  var retiredServersByPool: [Int: [Int]] {
+    serverSlots.retiredCount == 0 ? [:] : Dictionary(grouping: serverSlots.retired) { pool(ofServer: $0) ?? -1 }
   }
 
   var hasRetired: Bool { listenerSlots.retiredCount + poolSlots.retiredCount + serverSlots.retiredCount > 0 }

@@ -146,6 +146,8 @@ struct ListenerSource: Equatable {
   let routeSlots: [Int]
   /// The usable address lists that it names, by path.
   var lists: [String: AddressListPart] = [:]
+  /// The usable password files that it names, by path.
+  var users: [String: PasswordListPart] = [:]
   /// See `BalancerConfiguration.ownCookies`.
   var cookies: [String: String] = [:]
   /// The names of the cookies that are set during a clash.
@@ -158,6 +160,16 @@ struct AddressListPart: Equatable {
   let table: AddressTable
 
   init(_ list: AddressList) { (self.list, table) = (list, AddressTable(list.networks)) }
+
+  static func == (left: Self, right: Self) -> Bool { left.table === right.table }
+}
+
+/// All routes that name the file share its table, and it outlasts configurations that leave the file alone.
+struct PasswordListPart: Equatable {
+  let list: PasswordList
+  let table: PasswordTable
+
+  init(_ list: PasswordList) { (self.list, table) = (list, PasswordTable(list.entries, path: list.file.path)) }
 
   static func == (left: Self, right: Self) -> Bool { left.table === right.table }
 }
@@ -189,7 +201,7 @@ final class ListenerPart {
     }
     let builder = RouteBuilder(
       memory: memory, pools: source.pools, passwords: passwords, lists: source.lists.mapValues(\.table),
-      cookies: source.cookies, distinctCookies: source.distinctCookies)
+      users: source.users.mapValues(\.table), cookies: source.cookies, distinctCookies: source.distinctCookies)
     var servedByNames: [Text] = []
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
     let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)

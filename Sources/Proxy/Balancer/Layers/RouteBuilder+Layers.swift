@@ -128,7 +128,7 @@ extension RouteBuilder {
     case .basic(let file, let realm):
       guard let passwords else { preconditionFailure("the checker starts before the first route needs it") }
       method = .basic(
-        memory.object(PasswordTable(file.entries, path: file.path)), memory.object(passwords),
+        memory.object(users[file.path] ?? PasswordTable("", path: file.path)), memory.object(passwords),
         challenge: memory.text("WWW-Authenticate: Basic realm=\"\(realm)\", charset=\"UTF-8\"\r\n"))
     case .forward(let pool, let path, let copy):
       method = .forward(try slot(pool), target: memory.text(path), copy: texts(copy))

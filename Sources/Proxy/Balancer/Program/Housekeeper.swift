@@ -217,10 +217,10 @@ struct Housekeeper: ~Copyable {
     case .start, .reconfigure, .sockets, .accessLog, .nameServer, .names:
       report(.failed("internal error: the balancer got a start command while already running"))
     case .tls(let update): if plane.shared.vault.apply(update) { post(.trustChanged) }
-    case .figures(let token):
-      var figures: BalancerFigures = FiguresAssembly(plane: plane, registry: registry).figures(now: now)
-      meters.sample(plane, now: now)
-      figures.proxies = meters.figures(plane, registry, now: now)
+    case .figures(let token, let scope):
+      let selection: FiguresSelection = FiguresSelection(scope, in: plane.configuration)
+      var figures: BalancerFigures = FiguresAssembly(plane: plane, registry: registry).figures(selection, now: now)
+      figures.proxies = meters.figures(selection, plane, registry, now: now)
       report(.figures(figures, token: token))
     case .orders(let orders):
       note(registry.apply(orders, now: now), now)

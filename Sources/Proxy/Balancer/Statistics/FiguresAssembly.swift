@@ -12,19 +12,25 @@ final class FiguresAssembly {
 
   init(plane: DataPlane, registry: ServerRegistry) { (self.plane, self.registry) = (plane, registry) }
 
-  func figures(now: Instant) -> BalancerFigures {
+  func figures(_ selection: FiguresSelection, now: Instant) -> BalancerFigures {
     var figures = BalancerFigures(taken: now.nanoseconds, accessLog: plane.accessLog.figures)
     figures.illegalEvents = plane.shared.illegalEvents.pointee.load(ordering: .relaxed)
     let (configuration, layout) = (plane.configuration, plane.layout)
-    for (place, listener) in configuration.listeners.enumerated() {
+    for place in selection.listeners {
+      let listener: ListenerConfiguration = configuration.listeners[place]
       figures.listeners.append(self.listener(listener, layout.listeners[place]))
+      guard selection.hasRoutes else { continue }
       for (route, slot) in zip(listener.routes, layout.routes[place]) {
         figures.routes.append(self.route(listener.name, route.name, slot))
       }
     }
-    let traffic = plane.trafficByPool
-    for (place, pool) in configuration.pools.enumerated() {
-      figures.pools.append(self.pool(pool, layout.pools[place], layout.servers[place], traffic))
+    let retired: [Int: [Int]] = plane.retiredServersByPool
+    for (place, servers) in selection.pools {
+      let pool: PoolConfiguration = configuration.pools[place]
+      figures.pools.append(
+        self.pool(
+          pool.name, layout.pools[place], servers.map { server(pool.servers[$0], layout.servers[place][$0]) },
+          selection.hasTotals ? plane.traffic(ofPoolAt: place, retired: retired) : TrafficSum()))
     }
     return figures
   }
@@ -59,21 +65,20 @@ final class FiguresAssembly {
       denied: sum { $0.routes[slot].denied.current })
   }
 
-  private func pool(
-    _ pool: PoolConfiguration, _ slot: Int, _ servers: [Int], _ traffic: [Int: TrafficSum]
-  ) -> PoolFigures {
+  private func server(_ server: ServerConfiguration, _ slot: Int) -> ServerFigures {
+    ServerFigures(
+      name: server.name, state: registry.state(of: slot), weight: server.weight,
+      connections: max(0, Int(plane.shared.serverLoads[slot].connections.load(ordering: .relaxed))),
+      requests: sum { $0.servers[slot].requests.current }, failures: sum { $0.servers[slot].failures.current },
+      traffic: plane.traffic(ofServer: slot).figures)
+  }
+
+  private func pool(_ name: String, _ slot: Int, _ servers: [ServerFigures], _ traffic: TrafficSum) -> PoolFigures {
     var figures = PoolFigures(
-      name: pool.name, waiting: max(0, Int(plane.shared.poolQueues[slot].all.load(ordering: .relaxed))),
+      name: name, waiting: max(0, Int(plane.shared.poolQueues[slot].all.load(ordering: .relaxed))),
       queued: sum { $0.pools[slot].queued.current }, queueFull: sum { $0.pools[slot].queueFull.current },
       queueLate: sum { $0.pools[slot].queueLate.current }, retries: sum { $0.pools[slot].retries.current },
-      traffic: (traffic[slot] ?? TrafficSum()).figures,
-      servers: zip(pool.servers, servers).map { server, slot in
-        ServerFigures(
-          name: server.name, state: registry.state(of: slot), weight: server.weight,
-          connections: max(0, Int(plane.shared.serverLoads[slot].connections.load(ordering: .relaxed))),
-          requests: sum { $0.servers[slot].requests.current }, failures: sum { $0.servers[slot].failures.current },
-          traffic: plane.traffic(ofServer: slot).figures)
-      })
+      traffic: traffic.figures, servers: servers)
     figures.outlierEjections = sum { $0.pools[slot].outlierEjections.current }
     return figures
   }

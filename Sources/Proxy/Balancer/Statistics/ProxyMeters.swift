@@ -32,6 +32,8 @@ struct ProxyMeters {
   /// The slots of each frontend's listeners, and of each backend's pools.
   private var listenerSlots: [String: [Int]] = [:]
   private var poolSlots: [String: [Int]] = [:]
+  /// The places of each backend's pools in the configuration.
+  private var poolPlaces: [String: [Int]] = [:]
   private var frontends: [String: Frontend] = [:]
   private var backends: [String: Upstream] = [:]
   /// By slot.
@@ -47,8 +49,8 @@ struct ProxyMeters {
     }
     if generation != plane.generation { follow(plane, names) }
     for (name, slots) in listenerSlots { sampleFrontend(name, slots, plane, now) }
-    let serversByPool: [Int: [Int]] = plane.serversByPool
-    for (name, pools) in poolSlots { sampleBackend(name, pools, pools.flatMap { serversByPool[$0] ?? [] }, plane, now) }
+    let retired: [Int: [Int]] = plane.retiredServersByPool
+    for name in poolPlaces.keys { sampleBackend(name, retired: retired, plane, now) }
     sampleProcess(plane, now)
   }
 
@@ -59,8 +61,8 @@ struct ProxyMeters {
     listenerSlots = Dictionary(grouping: configuration.listeners.indices) {
       names.frontend(of: configuration.listeners[$0].name)
     }.mapValues { $0.map { layout.listeners[$0] } }
-    poolSlots = Dictionary(grouping: configuration.pools.indices) { names.backend(of: configuration.pools[$0].name) }
-      .mapValues { $0.map { layout.pools[$0] } }
+    poolPlaces = Dictionary(grouping: configuration.pools.indices) { names.backend(of: configuration.pools[$0].name) }
+    poolSlots = poolPlaces.mapValues { $0.map { layout.pools[$0] } }
     let slots: Set<Int> = Set(layout.servers.joined())
     frontends = frontends.filter { listenerSlots[$0.key] == listenersBefore[$0.key] }
     backends = backends.filter { poolSlots[$0.key] == poolsBefore[$0.key] }
@@ -81,10 +83,9 @@ struct ProxyMeters {
     frontends[name] = meter
   }
 
-  /// `slots` includes the removed servers that still finish requests.
-  private mutating func sampleBackend(
-    _ name: String, _ pools: [Int], _ slots: [Int], _ plane: DataPlane, _ now: Instant
-  ) {
+  private mutating func sampleBackend(_ name: String, retired: [Int: [Int]], _ plane: DataPlane, _ now: Instant) {
+    let pools: [Int] = poolSlots[name] ?? []
+    let slots: [Int] = (poolPlaces[name] ?? []).flatMap { plane.serverSlots(ofPoolAt: $0, retired: retired) }
     func total(_ word: ProxyWord) -> UInt64 {
       plane.sum(slots) { $0.serverTraffic[$1][word] } + plane.sum(pools) { $0.poolTraffic[$1][word] }
         + pools.reduce(0) { $0 + (plane.pastTraffic[$1]?[word] ?? 0) }
@@ -136,30 +137,33 @@ struct ProxyMeters {
 
   // MARK: Reading
 
-  /// Nil without the section `haproxy`. The caller takes a sample first.
-  func figures(_ plane: DataPlane, _ registry: ServerRegistry, now: Instant) -> ProxyFigures? {
+  /// Takes a sample of the selection first. Nil without the section `haproxy`.
+  mutating func figures(_ selection: FiguresSelection, _ plane: DataPlane, _ registry: ServerRegistry, now: Instant)
+    -> ProxyFigures?
+  {
+    guard let names: ProxyNames = plane.configuration.proxyNames else { return nil }
+    if generation != plane.generation { sample(plane, now: now) } else { sampleProcess(plane, now) }
     guard let process else { return nil }
+    let (configuration, layout, retired) = (plane.configuration, plane.layout, plane.retiredServersByPool)
     var figures: ProxyFigures = ProxyFigures()
     figures.threads = plane.counters.count
     figures.idlePercent = 100 - min(100, process.busyMicroseconds.rate.current / 10_000 / UInt64(figures.threads))
     (figures.connectionRate, figures.handshakeRate) = (process.connections.rate, process.handshakes.rate)
     figures.fullHandshakeRate = process.fullHandshakes.rate
-    for (name, slots) in listenerSlots { figures.frontends[name] = frontends[name].map { frontend($0, slots, plane) } }
-    let traffic: [Int: TrafficSum] = plane.trafficByPool
-    for (name, pools) in poolSlots {
-      var (ofServers, own, waiting) = (TrafficSum(), TrafficSum(), 0)
-      for pool in pools {
-        ofServers.add(traffic[pool] ?? TrafficSum())
-        for counters in plane.counters { own.add(counters.poolTraffic[pool]) }
-        waiting += Int(plane.shared.poolQueues[pool].waiting.load(ordering: .relaxed))
-      }
-      ofServers.add(own)
-      figures.backends[name] = upstream(backends[name], ofServers, waiting: waiting, now)
-      // The queues of single servers are not the backend's.
-      figures.backends[name]?.highestWaiting = own[.highestWaiting]
+    for name in Set(selection.listeners.map { names.frontend(of: configuration.listeners[$0].name) }) {
+      let slots: [Int] = listenerSlots[name] ?? []
+      sampleFrontend(name, slots, plane, now)
+      figures.frontends[name] = frontends[name].map { frontend($0, slots, plane) }
     }
-    figures.servers = plane.layout.servers.map { slots in
-      slots.map { slot -> ProxyFigures.Upstream in
+    for name in Set(selection.pools.map { names.backend(of: configuration.pools[$0.place].name) })
+    where selection.hasTotals {
+      sampleBackend(name, retired: retired, plane, now)
+      figures.backends[name] = backend(name, retired: retired, plane, now)
+    }
+    figures.servers = selection.pools.map { pool in
+      pool.servers.map { place -> ProxyFigures.Upstream in
+        let slot: Int = layout.servers[pool.place][place]
+        if !selection.hasTotals { sampleServer(slot, plane, now) }
         let waiting: Int = Int(plane.shared.serverLoads[slot].waiting.load(ordering: .relaxed))
         var server: ProxyFigures.Upstream = upstream(
           servers[slot], plane.traffic(ofServer: slot), waiting: waiting, now)
@@ -167,6 +171,23 @@ struct ProxyMeters {
         return server
       }
     }
+    return figures
+  }
+
+  private func backend(_ name: String, retired: [Int: [Int]], _ plane: DataPlane, _ now: Instant)
+    -> ProxyFigures.Upstream
+  {
+    var (ofServers, own, waiting) = (TrafficSum(), TrafficSum(), 0)
+    for place in poolPlaces[name] ?? [] {
+      let pool: Int = plane.layout.pools[place]
+      ofServers.add(plane.traffic(ofPoolAt: place, retired: retired))
+      for counters in plane.counters { own.add(counters.poolTraffic[pool]) }
+      waiting += Int(plane.shared.poolQueues[pool].waiting.load(ordering: .relaxed))
+    }
+    ofServers.add(own)
+    var figures: ProxyFigures.Upstream = upstream(backends[name], ofServers, waiting: waiting, now)
+    // The queues of single servers are not the backend's.
+    figures.highestWaiting = own[.highestWaiting]
     return figures
   }
 

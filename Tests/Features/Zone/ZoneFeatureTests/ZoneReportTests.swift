@@ -23,7 +23,7 @@ private final class IdleNode: NodeControls {
   func setService(_ wish: ServiceWish) {}
   func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer { throw CancellationError() }
   func record(_ kind: String, subject: String, cause: String) {}
-  func figures() async throws -> BalancerFigures { throw CancellationError() }
+  func figures(of scope: FiguresScope?) async throws -> BalancerFigures { throw CancellationError() }
 }
 
 @Suite struct `The report of a core member` {

@@ -34,7 +34,7 @@ struct HostReport: Codable, Sendable {
   init(of node: NodeName, _ configuration: Configuration) {
     digest = configuration.digest
     let files = configuration.listeners.flatMap(\.routes).compactMap { $0.auth?.passwords }
-    passwords = files.reduce(0) { $0 &* 31 &+ StableHash.hash($1.entries) }
+    passwords = files.reduce(0) { $0 &* 31 &+ $1.digest }
     var foreign = Set(
       configuration.listeners.flatMap(\.bind).map(\.address).filter { !$0.isUnspecified && !$0.isLoopback })
     foreign.subtract(configuration.vips.flatMap(\.addresses).map(\.address))

@@ -34,7 +34,7 @@ struct ConfigurationRisks: AgentPart {
   private static func emptiedPasswords(_ reload: Reload) -> [Risk] {
     func paths(_ one: Configuration, areEmpty: Bool) -> Set<String> {
       Set(
-        one.listeners.flatMap(\.routes).compactMap(\.auth?.passwords).filter { $0.entries.isEmpty == areEmpty }.map(
+        one.listeners.flatMap(\.routes).compactMap(\.auth?.passwords).filter { $0.hasUsers != areEmpty }.map(
           \.path))
     }
     return paths(reload.before, areEmpty: false).intersection(paths(reload.configuration, areEmpty: true)).sorted().map
