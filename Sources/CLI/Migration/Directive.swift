@@ -101,7 +101,9 @@ extension [Directive] {
   func all(_ start: String...) -> [Directive] { filter { $0.words.starts(with: start) } }
 
   /// Takes every line that starts so, and returns the one in force: the last, unless `no` cancels it.
-  @discardableResult func take(_ start: String...) -> Directive? {
+  @discardableResult func take(_ start: String...) -> Directive? { take(starting: start) }
+
+  func take(starting start: [String]) -> Directive? {
     let last = filter { $0.words.drop { $0 == "no" }.starts(with: start) }.map { $0.take() }.last
     return last?[0] == "no" ? nil : last
   }

@@ -1,8 +1,12 @@
 // The Afloat file while the translators fill it. A draft lives for one migration.
 
 final class Draft {
-  /// Of all files together; more are refused.
+  // Of all files together; more is refused.
   private static let maximumDirectives = 50_000
+  /// With each use of an included file or of a variable.
+  private static let maximumByteCount = 16 << 20
+  /// Each section counts the lines that it gets from `defaults`.
+  private static let maximumInheritedCount = 100_000
 
   let surroundings: Translation.Surroundings
   var cluster = Mapping()
@@ -20,6 +24,8 @@ final class Draft {
   private(set) var passwordFiles: [Translation.File] = []
   private var passwordNames = Mapping()
   private var directives: [Directive] = []
+  private var counts: (lines: Int, bytes: Int, inherited: Int) = (0, 0, 0)
+  private var passwordPaths: [UserSet: String] = [:]
   private var bound: [String: [ClosedRange<Int>]] = [:]
 
   var lists: AddressLists
@@ -28,12 +34,42 @@ final class Draft {
     (self.surroundings, self.lists) = (surroundings, lists)
   }
 
-  func register(_ directive: Directive) throws(TranslationFault) {
-    guard directives.count < Self.maximumDirectives else {
-      throw TranslationFault(
-        directive.file, "there are more than \(Self.maximumDirectives) directives", "import the configuration in parts")
+  /// Refuses a file that is surely beyond the limits, which is much faster than parsing it.
+  func admit(_ file: Translation.File) throws(TranslationFault) {
+    try register(byteCount: file.text.utf8.count, at: file.path)
+    var isAtStart: Bool = true
+    for byte in file.text.utf8 where byte == 10 || isAtStart && byte > 32 {
+      isAtStart = byte == 10
+      // A line that starts with a small letter holds a directive.
+      guard byte >= 97, byte <= 122 else { continue }
+      counts.lines += 1
+      guard counts.lines <= Self.maximumDirectives else { throw Self.excess(in: file.path) }
     }
+  }
+
+  func register(_ directive: Directive) throws(TranslationFault) {
+    guard directives.count < Self.maximumDirectives else { throw Self.excess(in: directive.file) }
     directives.append(directive)
+  }
+
+  private static func excess(in file: String) -> TranslationFault {
+    TranslationFault(file, "there are more than \(maximumDirectives) directives", "import the configuration in parts")
+  }
+
+  func register(byteCount: Int, at place: String) throws(TranslationFault) {
+    counts.bytes += byteCount
+    guard counts.bytes <= Self.maximumByteCount else {
+      throw TranslationFault(
+        place, "the input has more than 16 MiB, with its includes and variables", "import the configuration in parts")
+    }
+  }
+
+  func register(inherited count: Int, at place: String) throws(TranslationFault) {
+    counts.inherited += count
+    guard counts.inherited <= Self.maximumInheritedCount else {
+      throw TranslationFault(
+        place, "the sections inherit more than \(Self.maximumInheritedCount) lines in all", "shorten the defaults")
+    }
   }
 
   /// Reads a file that a directive names. A relative path starts at the directive's own file.
@@ -66,10 +102,15 @@ final class Draft {
 
   /// Returns the name of an htpasswd file with these users.
   func passwordFile(_ users: UserSet) -> String {
+    if let known: String = passwordPaths[users] { return known }
     let text = "# Written by afloat import from \(users.origin.printable).\n" + users.entries.joined()
-    if let known = passwordFiles.first(where: { $0.text == text }) { return known.path }
+    if let known = passwordFiles.first(where: { $0.text == text }) {
+      passwordPaths[users] = known.path
+      return known.path
+    }
     let name = passwordNames.add(([users.list] + users.groups).joined(separator: "-"), "") + ".htpasswd"
     passwordFiles.append(.init(path: name, text: text))
+    passwordPaths[users] = name
     return name
   }
 

@@ -83,6 +83,7 @@ package struct Translation {
   private static func fill(_ draft: Draft, from files: [File]) throws(TranslationFault) {
     var haproxy = HAProxyParser(draft)
     var nodes: [[Directive]] = []
+    for file in files { try draft.admit(file) }
     for file in files {
       if Self.isOfKeepalived(file) {
         var parser = KeepalivedParser(draft, host: draft.surroundings.members[at: nodes.count]?.name)
@@ -92,7 +93,7 @@ package struct Translation {
       }
     }
     HAProxyTranslator(sections: haproxy.sections, draft: draft).translate()
-    for line in haproxy.sections.flatMap({ $0.lines.all("stats", "socket") }) {
+    for line in haproxy.sections.flatMap({ $0.all("stats", "socket") }) {
       if let place = line[2].split(whereSeparator: { "@:".contains($0) }).last {
         draft.statistics.append([String(place)])
       }

@@ -84,23 +84,44 @@ struct Mapping: Hashable {
     var value: YAML
   }
 
+  /// A map with more entries has `places`.
+  private static let longestSearched = 16
+
   private(set) var entries: [Entry]
+  /// By key. It follows from the entries, so equal maps have equal tables.
+  private var places: [String: Int] = [:]
   var comment: String?
 
   init(_ pairs: KeyValuePairs<String, YAML?> = [:], comment: String? = nil) {
     entries = pairs.compactMap { key, value in value.map { Entry(key: key, value: $0) } }
     self.comment = comment
+    index()
   }
 
   var isEmpty: Bool { entries.isEmpty }
   var value: YAML? { isEmpty ? nil : .map(self) }
 
   subscript(key: String) -> YAML? {
-    get { entries.first { $0.key == key }?.value }
+    get { place(of: key).map { entries[$0].value } }
     set {
-      let place = entries.firstIndex { $0.key == key }.map { $0..<$0 + 1 } ?? entries.count..<entries.count
-      entries.replaceSubrange(place, with: newValue.map { [Entry(key: key, value: $0)] } ?? [])
+      switch (place(of: key), newValue) {
+      case (let place?, let value?): entries[place].value = value
+      case (let place?, nil):
+        entries.remove(at: place)
+        index()
+      case (nil, let value?):
+        entries.append(Entry(key: key, value: value))
+        if places.isEmpty { index() } else { places[key] = entries.count - 1 }
+      case (nil, nil): break
+      }
     }
+  }
+
+  private func place(of key: String) -> Int? { places.isEmpty ? entries.firstIndex { $0.key == key } : places[key] }
+
+  private mutating func index() {
+    let isLong: Bool = entries.count > Self.longestSearched
+    places = isLong ? Dictionary(zip(entries.map(\.key), 0...)) { first, _ in first } : [:]
   }
 
   mutating func merge(_ other: Mapping) {
@@ -111,9 +132,8 @@ struct Mapping: Hashable {
   @discardableResult mutating func add(_ wish: String, _ value: YAML) -> String {
     let letters = wish.map { String($0).isMade(of: "._-") ? $0 : "-" }.drop { "._-".contains($0) }.prefix(56)
     let stem = letters.isEmpty ? "unnamed" : String(letters)
-    let taken = Set(entries.map(\.key))
-    let name = (1...).lazy.map { $0 == 1 ? stem : "\(stem)-\($0)" }.first { !taken.contains($0) } ?? stem
-    entries.append(Entry(key: name, value: value))
+    let name = (1...).lazy.map { $0 == 1 ? stem : "\(stem)-\($0)" }.first { place(of: $0) == nil } ?? stem
+    self[name] = value
     return name
   }
 }

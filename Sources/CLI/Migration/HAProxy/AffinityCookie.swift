@@ -10,8 +10,7 @@ struct AffinityCookie {
     let line = backend.lines.last { $0[0].isOne(of: "cookie appsession") }
     if let line, line[0] == "appsession" || line.words.contains("dynamic") || !values.isEmpty {
       name = line[1]
-    } else if let sample = backend.lines.all("stick").map({ Sample($0[2]) }).first(where: { $0.name.contains("cook") })
-    {
+    } else if let sample = backend.all("stick").map({ Sample($0[2]) }).first(where: { $0.name.contains("cook") }) {
       name = sample.argument
     } else {
       return nil
@@ -19,8 +18,20 @@ struct AffinityCookie {
     serverValues = values
   }
 
-  func noteReaders(in proxy: Section) {
-    for line in proxy.lines where line.isTaken && line[0] != "stick" && readsValue(line) {
+  static func noteReaders(in proxies: [Section]) {
+    let cookies: [AffinityCookie] = proxies.compactMap(AffinityCookie.init)
+    for proxy in proxies where !cookies.isEmpty {
+      let lines: [Directive] = proxy.lines.filter { line in
+        line.isTaken && line[0] != "stick"
+          && line.words.contains { $0.contains("(") && $0.lowercased().contains("cook") }
+      }
+      if lines.isEmpty { continue }
+      for cookie in cookies { cookie.noteReaders(among: lines, of: proxy) }
+    }
+  }
+
+  private func noteReaders(among lines: [Directive], of proxy: Section) {
+    for line in lines where readsValue(line) {
       let rules =
         line[0] == "acl"
         ? proxy.lines.filter { $0.words.contains(line[1]) || $0.words.contains("!" + line[1]) } : [line]

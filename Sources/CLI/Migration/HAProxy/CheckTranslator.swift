@@ -70,7 +70,7 @@ struct CheckTranslator {
     let connecting = [every, backend.timeout("connect")].compactMap { $0?.milliseconds }.min() ?? 0
     if onlyConnects { return .word(connecting.asDuration) }
     if reading.milliseconds != connecting {
-      backend.lines.all("timeout", "check").last?
+      backend.all("timeout", "check").last?
         .note(
           .changed,
           "`timeout check` becomes `check.timeout`, which also includes the time to connect. "
@@ -127,7 +127,7 @@ struct CheckTranslator {
   }
 
   private func external(_ option: Directive) -> Mapping {
-    guard let command = backend.lines.take("external-check", "command") else {
+    guard let command = backend.take("external-check", "command") else {
       option.note(.missing, "There is no external-check command, so the check only opens a TCP connection.")
       return Self.dialogue([])
     }
@@ -135,7 +135,7 @@ struct CheckTranslator {
       .changed,
       "This check becomes `check.script`: a generated script runs the command as the user `afloat`, "
         + "and passes it the server's name, address and port.")
-    let path = backend.lines.take("external-check", "path").map { ["export PATH=" + $0[2].quotedForShell] } ?? []
+    let path = backend.take("external-check", "path").map { ["export PATH=" + $0[2].quotedForShell] } ?? []
     let lines = [
       #"export HAPROXY_PROXY_NAME="$AFLOAT_POOL" HAPROXY_SERVER_NAME="$AFLOAT_SERVER""#,
       #"export HAPROXY_SERVER_ADDR="$AFLOAT_ADDRESS" HAPROXY_SERVER_PORT="$AFLOAT_PORT""#,

@@ -3,12 +3,7 @@
 struct ChoiceTranslator {
   let backend: Section
   let servers: [Server]
-  let sections: [Section]
-
-  /// The other backends of the file that have several servers.
-  private var others: [Section] {
-    sections.filter { $0.isBackend && $0.head !== backend.head && $0.head.children.all("server").count > 1 }
-  }
+  let siblings: SiblingBackends
 
   func keys() -> Mapping {
     var group: YAML?
@@ -22,7 +17,7 @@ struct ChoiceTranslator {
   private var loss: Note.Kind { servers.count > 1 || servers[0].line[0] == "server-template" ? .incomplete : .changed }
 
   private func balance(_ group: inout YAML?) -> YAML? {
-    guard let line = backend.lines.take("balance") else { return nil }
+    guard let line = backend.take("balance") else { return nil }
     let sample = Sample(line[1] == "hash" ? line[2] : line[1])
     let hash: YAML?
     switch sample.name {
@@ -44,7 +39,9 @@ struct ChoiceTranslator {
       return "first"
     case "source", "src":
       hash = "source"
-      group = sharedGroup(line) { $0.lines.all("balance").last?.words == line.words && sharesHosts(with: $0) }
+      group = sharedGroup(line, among: siblings.sharingHosts(with: backend)) {
+        $0.all("balance").last?.words == line.words && sharesHosts(with: $0)
+      }
     case "uri" where backend.isHTTP:
       hash = "uri"
       if line.words(from: 2) != ["whole"] {
@@ -78,23 +75,23 @@ struct ChoiceTranslator {
   }
 
   private func sharesHosts(with other: Section) -> Bool {
-    let addresses = other.lines.all("server").map { $0[2] }
+    let addresses = other.all("server").map { $0[2] }
     return Set(addresses.compactMap { SocketAddress($0)?.host.lowercased() }).intersection(servers.map(\.host)).count
       > 1
       || Set(addresses).intersection(servers.map { $0.line[2] }).count > 1
   }
 
   /// HAProxy can keep a client on one host across backends. Pools of one group do so too, if their servers have the same names.
-  private func sharedGroup(_ line: Directive, isBySource: Bool = true, with isPartner: (Section) -> Bool) -> YAML? {
-    func hosts(_ section: Section) -> Set<[String?]> {
-      Set(
-        zip(section.lines.all("server"), section.serverNames(among: sections)).map {
-          [$1, SocketAddress($0[2])?.host, $0.words.value(after: "weight"), "\($0.words.contains("backup"))"]
-        })
+  private func sharedGroup(
+    _ line: Directive, among candidates: [Section], isBySource: Bool = true, with isPartner: (Section) -> Bool
+  ) -> YAML? {
+    guard servers.count > 1 else { return nil }
+    let own: Int = siblings.layout(of: backend)
+    let other: Section? = candidates.first {
+      $0.head !== backend.head && (!isBySource || siblings.layout(of: $0) != own) && isPartner($0)
     }
-    let partners = servers.count > 1 ? others.filter(isPartner) : []
-    guard let other = partners.first(where: { !isBySource || hosts($0) != hosts(backend) }) else {
-      return partners.isEmpty ? nil : "by-source"
+    guard let other else {
+      return isBySource && candidates.contains { $0.head !== backend.head && isPartner($0) } ? "by-source" : nil
     }
     line.note(
       .incomplete,
@@ -130,7 +127,7 @@ struct ChoiceTranslator {
       line.note(.changed, "Afloat uses its own cookie values, so clients may change servers once, at the migration.")
     }
     guard line.words.contains("insert") else { return Self.cookieOfServer(line[1]) }
-    if servers.count > 1, let other = others.first(where: { $0.isHTTP && $0.lines.all("cookie").last?[1] == line[1] }) {
+    if servers.count > 1, let other = siblings.first(withCookie: line[1], besides: backend) {
       line.note(
         .changed,
         "This pool and \(other.name) now choose their servers independently. "
@@ -162,10 +159,7 @@ struct ChoiceTranslator {
   }
 
   private func tableAffinity(_ group: inout YAML?) -> YAML? {
-    func tables(_ section: Section) -> Set<String> {
-      Set(section.lines.all("stick").map { $0.words.value(after: "table") ?? section.name })
-    }
-    let rules = backend.lines.all("stick")
+    let rules = backend.all("stick")
     for sample in rules.map({ Sample($0[2]) }) {
       let isCookie = backend.isHTTP && sample.name.isOne(of: "cook cookie res.cook") && sample.argument.isToken
       guard isCookie || sample.name == "src" else { continue }
@@ -183,9 +177,9 @@ struct ChoiceTranslator {
             : "The stick table becomes `affinity: source` for all requests: "
               + "Afloat picks the server by a hash of the client's address."
         )
-        group = sharedGroup(rule, isBySource: !isCookie) { !tables($0).isDisjoint(with: tables(backend)) }
+        group = sharedGroup(rule, among: siblings.sharingTables(with: backend), isBySource: !isCookie) { _ in true }
       }
-      if !isCookie, let line = backend.lines.all("balance").last, line[1].isOne(of: "leastconn first") {
+      if !isCookie, let line = backend.all("balance").last, line[1].isOne(of: "leastconn first") {
         line.note(
           loss,
           "This algorithm no longer applies: the stick table becomes `affinity: source`, "

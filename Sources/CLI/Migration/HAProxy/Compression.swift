@@ -7,11 +7,12 @@ struct Compression {
 
   init(frontend: Section, backend: Section) {
     func lines(_ keywords: String) -> [Directive] {
-      [backend, frontend].map { $0.lines.all("compression").filter { $0[1].isOne(of: keywords) }.map { $0.take() } }
+      [backend, frontend].map { $0.all("compression").filter { $0[1].isOne(of: keywords) }.map { $0.take() } }
         .first { !$0.isEmpty } ?? []
     }
     let algorithms = lines("algo algo-res").filter { $0.words(from: 2) != ["identity"] }
-    guard !algorithms.isEmpty, (frontend.lines + backend.lines).all("compression", "direction").last?[2] != "request"
+    guard !algorithms.isEmpty,
+      [frontend, backend].flatMap({ $0.all("compression", "direction") }).last?[2] != "request"
     else { return }
     for line in algorithms {
       line.note(
@@ -27,6 +28,9 @@ struct Compression {
       "at_least": .word("\(lines("minsize-res").last.flatMap { UInt16($0[2]) } ?? 0)B"),
     ])
     // HAProxy ignores `offload` in a defaults section.
-    offload = (frontend.head.children + backend.head.children).take("compression", "offload")
+    let own: [Directive] = [frontend, backend].flatMap { proxy in
+      proxy.lines(starting: ["compression offload"]).filter { line in !proxy.inherited.contains { $0 === line } }
+    }
+    offload = own.take("compression", "offload")
   }
 }

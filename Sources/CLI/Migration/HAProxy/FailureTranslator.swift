@@ -59,8 +59,8 @@ struct FailureTranslator {
       }
     }
     for line in [
-      backend.lines.take("retries"), backend.lines.take("option", "redispatch"),
-      backend.lines.take("option", "allbackups"),
+      backend.take("retries"), backend.take("option", "redispatch"),
+      backend.take("option", "allbackups"),
     ] {
       line?.note(.needless, "With `balance: one`, clients wait for the writer until `queue.timeout`.")
     }
@@ -84,7 +84,7 @@ struct FailureTranslator {
 
   /// `maxqueue` refuses nobody, so it is not `queue.size`. It sends clients that are bound to a full server to another one.
   private func noteServerQueues() {
-    let algorithm = backend.lines.all("balance").last?[1] ?? ""
+    let algorithm = backend.all("balance").last?[1] ?? ""
     let isFree = !backend.isSticky && (algorithm.isEmpty || algorithm.isOne(of: "roundrobin static-rr first leastconn"))
     for server in servers {
       guard let option = server.options.all("maxqueue").last, option.value != "0" else { continue }
@@ -100,8 +100,8 @@ struct FailureTranslator {
   }
 
   private func retry(pause: Int) -> YAML? {
-    let written = backend.lines.take("retries").flatMap { $0.number($0[1], 0...7, beyond: .incomplete) }?.integer
-    let line = backend.lines.take("retry-on").flatMap { backend.isHTTP ? $0 : nil }
+    let written = backend.take("retries").flatMap { $0.number($0[1], 0...7, beyond: .incomplete) }?.integer
+    let line = backend.take("retry-on").flatMap { backend.isHTTP ? $0 : nil }
     let all = "conn-failure empty-response response-timeout 500 502 503 504".fields
     let causes = line?.words.flatMap { $0 == "all-retryable-errors" ? all : [$0] } ?? ["conn-failure"]
     let attempts = causes.contains("none") ? 0 : written ?? 3
@@ -128,13 +128,13 @@ struct FailureTranslator {
   /// HAProxy leaves a server only with `option redispatch`, and takes no backup while checks pass.
   private func attemptsOnTheSameServer(of attempts: Int) -> Int {
     let backups = servers.filter { $0.options.has("backup") }
-    guard let line = backend.lines.take("option", "redispatch") ?? backend.last(of: "redispatch redisp"),
+    guard let line = backend.take("option", "redispatch") ?? backend.last(of: "redispatch redisp"),
       line[2] != "0", servers.count - backups.count > 1
     else { return attempts }
-    let algorithm = Sample(backend.lines.all("balance").last?[1] ?? "").name
+    let algorithm = Sample(backend.all("balance").last?[1] ?? "").name
     let isHash = !algorithm.isEmpty && !algorithm.isOne(of: "roundrobin static-rr random leastconn first")
     // A hash over a map finds the same server again.
-    if isHash, backend.lines.all("hash-type").last?[1] != "consistent" { return attempts }
+    if isHash, backend.all("hash-type").last?[1] != "consistent" { return attempts }
     for backup in backups {
       backup.line.note(
         .changed,

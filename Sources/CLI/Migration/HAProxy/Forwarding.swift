@@ -17,7 +17,7 @@ struct Forwarding {
   init(frontend: Section, backends: [Section], isAfloats: Bool, client: ClientSource?) {
     (self.frontend, self.backends, self.isAfloats, self.client) = (frontend, backends, isAfloats, client)
     let proxies = [frontend] + backends
-    let hasOptions = proxies.compactMap { $0.lines.take("option", "forwardfor") }.contains {
+    let hasOptions = proxies.compactMap { $0.take("option", "forwardfor") }.contains {
       $0.words.contains("if-none") || !Self.hasUsualName($0)
         || $0.words.contains("except") && backends.count <= Self.maximumBackendsForExcept
     }
@@ -32,7 +32,7 @@ struct Forwarding {
 
   /// `option forwardfor` as a rule, unless the listener fulfils it. HAProxy adds one header, under the backend's name for it.
   func rules(for backend: Section) -> [Rule] {
-    let options = [frontend, backend].compactMap { $0.lines.take("option", "forwardfor") }
+    let options = [frontend, backend].compactMap { $0.take("option", "forwardfor") }
     guard let line = options.last, !Self.hasUsualName(line) || isByRoutes else { return [] }
     let name = line.words.value(after: "header") ?? "X-Forwarded-For"
     var tests = options.compactMap { $0.words.value(after: "except") }.flatMap { ["!{", "src", $0, "}"] }
@@ -66,7 +66,7 @@ struct Forwarding {
 
   /// `option forwardfor`, unless it names another field.
   private static func option(of proxy: Section) -> Directive? {
-    proxy.lines.take("option", "forwardfor").flatMap { hasUsualName($0) ? $0 : nil }
+    proxy.take("option", "forwardfor").flatMap { hasUsualName($0) ? $0 : nil }
   }
 
   /// The listener's `forwarded`.
@@ -83,7 +83,7 @@ struct Forwarding {
     var keys = isAfloats ? own(proxies, options) : passing()
     keys.merge(client?.keys ?? Mapping())
     keys["via"] = "no"
-    let restriction = proxies.compactMap { $0.lines.take("option", "http-restrict-req-hdr-names") }.last {
+    let restriction = proxies.compactMap { $0.take("option", "http-restrict-req-hdr-names") }.last {
       $0[2] != "preserve"
     }
     restriction?.note(
@@ -118,7 +118,7 @@ struct Forwarding {
     )
     let trusted = options.compactMap { $0.words.value(after: "except")?.addressPrefix }.map { "\($0)" }.distinct
     return Mapping([
-      "style": proxies.compactMap { $0.lines.take("option", "forwarded") }.isEmpty ? nil : "both",
+      "style": proxies.compactMap { $0.take("option", "forwarded") }.isEmpty ? nil : "both",
       "port": lines.contains { Self.writes("port", $0) } ? "yes" : nil,
       "trust": trusted.isEmpty ? nil : .list(trusted.map(YAML.text)),
       "client": trusted.isEmpty ? nil : "none", "keep": trusted.isEmpty ? nil : "all",

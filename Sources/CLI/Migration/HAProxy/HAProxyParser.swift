@@ -11,6 +11,8 @@ struct HAProxyParser {
 
   private let draft: Draft
   private(set) var sections: [Section] = []
+  private var lastDefaults: Section?
+  private var namedDefaults: [String: Section] = [:]
   private var variables: [String: String] = [:]
   private var branches: [Branch] = []
   private var place = ""
@@ -40,7 +42,10 @@ struct HAProxyParser {
         )
       } else if keyword.isOne(of: Self.sectionKeywords) {
         current = directive
-        sections.append(Section(head: directive, inherited: try defaults(of: directive)))
+        let section: Section = Section(head: directive, inherited: try defaults(of: directive))
+        try draft.register(inherited: section.inherited.count, at: place)
+        sections.append(section)
+        if keyword == "defaults" { (lastDefaults, namedDefaults[section.name]) = (section, section) }
       } else if let current {
         current.children.append(directive)
         if keyword == "setenv" || keyword == "presetenv" && variable(directive[1]) == nil {
@@ -57,9 +62,9 @@ struct HAProxyParser {
 
   private func defaults(of head: Directive) throws(TranslationFault) -> [Directive] {
     guard let name = head.words.value(after: "from") else {
-      return head[0].isOne(of: "frontend backend listen") ? sections.last { $0.kind == "defaults" }?.lines ?? [] : []
+      return head[0].isOne(of: "frontend backend listen") ? lastDefaults?.lines ?? [] : []
     }
-    guard let named = sections.last(where: { $0.kind == "defaults" && $0.name == name }) else {
+    guard let named = namedDefaults[name] else {
       throw TranslationFault(
         place, "there is no defaults section \"\(name)\"", "pass the file that defines it before this file")
     }
@@ -160,6 +165,7 @@ struct HAProxyParser {
     guard let value = variable(name) ?? inside.after(name + "-") else {
       throw TranslationFault(place, "the variable \(name) is not set", "run \(name)=VALUE afloat import …")
     }
+    try draft.register(byteCount: value.utf8.count, at: place)
     return inside.hasSuffix("[*]") ? value.fields : [value]
   }
 }

@@ -36,7 +36,7 @@ extension HAProxyTranslator {
   func binds(of frontend: Section, isHTTP: Bool) -> [Bind] {
     // Before version 1.6 an address could follow the section's name.
     let lines =
-      (frontend.head[2].contains(":") ? [(frontend.head, 2)] : []) + frontend.lines.all("bind").map { ($0, 1) }
+      (frontend.head[2].contains(":") ? [(frontend.head, 2)] : []) + frontend.all("bind").map { ($0, 1) }
     return lines.flatMap { line, place -> [Bind] in
       let options = Options([(line, place + 1)])
       if options.has("interface") || options.has("namespace") {
@@ -68,7 +68,7 @@ extension HAProxyTranslator {
         }
         // Linux gives IPv4 clients to a socket on `::` too, unless they have one of their own.
         _ = options.has("v4v6")
-        let isDual = !options.has("v6only") && host == "::" && !bindsEveryIPv4(port: address.port)
+        let isDual = !options.has("v6only") && host == "::" && !wildcardPorts.contains(address.port)
         return (isDual ? ["*", host] : [host]).filter { draft.claim($0, ports, for: line) }
           .map {
             Bind(
@@ -94,11 +94,6 @@ extension HAProxyTranslator {
       )
     }
     return protocols?.contains("h2")
-  }
-
-  private func bindsEveryIPv4(port: String) -> Bool {
-    sections.flatMap { $0.lines.all("bind") }.flatMap { $0[1].parts(",") }.compactMap(SocketAddress.init)
-      .contains { $0.host == "*" && $0.port == port }
   }
 
   /// `side` is `bind` or `server`.
@@ -188,13 +183,13 @@ extension HAProxyTranslator {
   /// The certificate and key of `@STORE/NAME`.
   private func stored(_ reference: String) -> [String] {
     for store in sections where store.kind == "crt-store" {
-      for load in store.lines.all("load") {
+      for load in store.all("load") {
         let name = load.words.value(after: "alias") ?? load.words.value(after: "crt") ?? ""
         guard reference == "@\(store.name)/\(name)" else { continue }
         store.head.take()
         return ["crt", "key"].compactMap { key in
           guard let file = load.take().words.value(after: key) else { return nil }
-          let folder = file.hasPrefix("/") ? nil : store.lines.take("\(key)-base")?[1]
+          let folder = file.hasPrefix("/") ? nil : store.take("\(key)-base")?[1]
           return path(folder.map { "\($0)/\(file)" } ?? file, base: "\(key)-base", for: load)
         }
       }

@@ -60,10 +60,10 @@ extension HAProxyTranslator {
   private static func seemsForwardProxy(_ backend: Section, behind frontend: Section) -> Bool {
     let servers: [Directive] = backend.lines.filter { $0[0].isOne(of: "server server-template") }
     let addresses: [String] =
-      servers.map { $0[$0[0] == "server" ? 2 : 3] } + frontend.lines.all("bind").flatMap { $0[1].parts(",") }
+      servers.map { $0[$0[0] == "server" ? 2 : 3] } + frontend.all("bind").flatMap { $0[1].parts(",") }
     let names: [String] = ([backend.name] + servers.map { $0[1] }).map { $0.lowercased().filter(\.isLetter) }
     return addresses.contains { SocketAddress($0)?.port.isOne(of: forwardProxyPorts) == true }
       || names.contains { name in forwardProxyNames.contains { name.contains($0) } }
-      || !(frontend.lines + backend.lines).all("option", "http-use-proxy-header").isEmpty
+      || [frontend, backend].contains { !$0.all("option", "http-use-proxy-header").isEmpty }
   }
 }

@@ -3,13 +3,13 @@
 extension HAProxyTranslator {
   /// The `errorfile` lines of a proxy, with those of the `http-errors` sections that it names.
   func errorFiles(_ proxy: Section) -> [Directive] {
-    proxy.lines.flatMap { line -> [Directive] in
+    proxy.lines(starting: ["errorfile", "errorfiles"]).flatMap { line -> [Directive] in
       guard line[0] == "errorfiles",
         let group = sections.first(where: { $0.kind == "http-errors" && $0.name == line[1] })
       else { return line[0] == "errorfile" ? [line] : [] }
       group.head.take()
       let wanted = line.take().words(from: 2)
-      return group.lines.all("errorfile").filter { wanted.isEmpty || wanted.contains($0[1]) }
+      return group.all("errorfile").filter { wanted.isEmpty || wanted.contains($0[1]) }
     }
   }
 

@@ -9,7 +9,7 @@ extension HAProxyTranslator {
 
   func addListeners(_ frontend: Section, _ rules: RuleBook) {
     let used = rules.backends(of: frontend)
-    let addresses = [frontend.head[2]] + frontend.lines.all("bind").flatMap { $0[1].parts(",") }
+    let addresses = [frontend.head[2]] + frontend.all("bind").flatMap { $0[1].parts(",") }
     let ownPorts = addresses.compactMap { SocketAddress($0)?.port }
     let pages: [StatisticsPage] = ([frontend] + used).compactMap(StatisticsPage.init)
     for page in pages {
@@ -70,7 +70,7 @@ extension HAProxyTranslator {
 
   private func limits(_ frontend: Section, perSource: YAML?, isHTTP: Bool) -> YAML? {
     // HAProxy lets further clients wait, while Afloat refuses them. So a limit is only ever raised.
-    let lines = [frontend.lines.take("maxconn"), global.take("maxconn")].compactMap { $0 }.filter { $0[1] != "0" }
+    let lines = [frontend.take("maxconn"), global.take("maxconn")].compactMap { $0 }.filter { $0[1] != "0" }
     for line in lines {
       line.note(
         .changed,
@@ -126,7 +126,7 @@ extension HAProxyTranslator {
     guard isHTTP else { return .of(["tunnel": tunnel, "half_closed": halfClosed]) }
     let client = frontend.timeout("client") ?? "24h"
     // `idle` also limits a client that reads slowly, so a short time between requests would cut downloads.
-    (frontend.lines.take("timeout", "http-keep-alive") ?? frontend.lines.take("timeout", "http-request"))?
+    (frontend.take("timeout", "http-keep-alive") ?? frontend.take("timeout", "http-request"))?
       .note(
         .changed,
         "Idle keep-alive connections now close after `timeout client`, not after this timeout. "

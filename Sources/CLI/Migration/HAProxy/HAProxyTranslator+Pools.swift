@@ -54,7 +54,7 @@ extension HAProxyTranslator {
   private func ranks(of servers: [Server], _ backend: Section) -> [[Server]] {
     func terms(_ server: Server) -> [String?] { [server.portRule, server.options["check"], server.options["port"]] }
     let backups = servers.filter { $0.options.has("backup") }
-    let usesAll = backend.lines.take("option", "allbackups") != nil
+    let usesAll = backend.take("option", "allbackups") != nil
     let active = servers.filter { !$0.options.has("backup") }
     if active.contains(where: { $0.options.has("check") }) {
       backups.first?.line.note(
@@ -95,7 +95,7 @@ extension HAProxyTranslator {
     pool["check"] = CheckTranslator(backend: backend, servers: servers, global: global, draft: draft).check()
     pool["expect_up"] = pool["check"]?.mapping.flatMap { RoleCheck($0)?.expectedCount(of: servers.count) }.map(
       YAML.number)
-    pool.merge(writer?.keys ?? ChoiceTranslator(backend: backend, servers: servers, sections: sections).keys())
+    pool.merge(writer?.keys ?? ChoiceTranslator(backend: backend, servers: servers, siblings: siblings).keys())
     if pool["expect_up"] != nil {
       backend.head.note(
         .changed,
@@ -116,6 +116,7 @@ extension HAProxyTranslator {
   private func servers(of backend: Section) -> [Server] {
     var defaults: [(line: Directive, start: Int)] = []
     var servers: [Server] = []
+    var names: [String: String] = [:]
     for line in backend.lines {
       if line[0] == "default-server" { defaults.append((line, 1)) }
       guard let place = ["dispatch": 1, "server": 2, "server-template": 3][line[0]] else { continue }
@@ -127,13 +128,14 @@ extension HAProxyTranslator {
         )
         continue
       }
-      if let twin = servers.first(where: { $0.host == server.host && $0.port == server.port }) {
+      if let twin: String = names[server.host.withPort(server.port)] {
         line.note(
           .incomplete,
-          "This server is left out, because \(twin.name) has the same address. Raise the weight of \(twin.name) instead."
+          "This server is left out, because \(twin) has the same address. Raise the weight of \(twin) instead."
         )
       } else {
         servers.append(server)
+        names[server.host.withPort(server.port)] = server.name
       }
     }
     return servers
@@ -155,7 +157,7 @@ extension HAProxyTranslator {
     if address.port.isEmpty || "+-".contains(address.port.prefix(1)) {
       guard let offset = address.port.isEmpty ? 0 : Int32(address.port) else { return nil }
       rule = offset == 0 ? "same" : address.port
-      let own = SocketAddress(backend.lines.all("bind").first?[1] ?? backend.head[2]).flatMap { Bind.ports($0.port) }
+      let own = SocketAddress(backend.all("bind").first?[1] ?? backend.head[2]).flatMap { Bind.ports($0.port) }
       port = options["port"]?.port ?? "\((own?.lowerBound ?? 80) + Int(offset))".port ?? 80
     }
     return port.map {
@@ -166,8 +168,10 @@ extension HAProxyTranslator {
   private func entries(_ servers: [Server], of backend: Section) -> YAML? {
     let weights: [YAML] = servers.map { $0.options.number("weight", 0...1000) ?? "1" }
     let host = backend.lines.last { $0.fixedHost != nil }?.take().fixedHost
-    let names = zip(backend.lines.all("server"), backend.serverNames(among: sections))
-    let needsWeights: Bool = hasTools
+    let names: [ObjectIdentifier: String] = Dictionary(
+      zip(backend.all("server").map(ObjectIdentifier.init), siblings.serverNames(of: backend))
+    ) { first, _ in first }
+    let hasWeights: Bool = weights.distinct.count > 1
     var entries = Mapping()
     for (server, weight) in zip(servers, weights) {
       if server.line[0] == "server-template" {
@@ -182,7 +186,7 @@ extension HAProxyTranslator {
       var entry = Mapping([
         "address": address, "host": host.map(YAML.text), "tls": tls(server, of: backend, host: host),
       ])
-      if weights.distinct.count > 1 || weight == "0" || needsWeights && weight != "100" { entry["weight"] = weight }
+      if hasWeights || weight == "0" || hasTools && weight != "100" { entry["weight"] = weight }
       if options["maxconn"] != "0" { entry["max_connections"] = options.number("maxconn", 1...1_000_000) }
       if options.has("backup"), servers.count > 1 { entry["backup"] = "yes" }
       if options.has("disabled") { entry["maintenance"] = "yes" }
@@ -198,15 +202,13 @@ extension HAProxyTranslator {
               : "If it needs them, pass TLS through, and let the server terminate it.")
         )
       }
-      if entry["proxy_protocol"] != nil, backend.isHTTP,
-        sections.contains(where: { !$0.lines.all("http-request", "set-src").isEmpty })
-      {
+      if entry["proxy_protocol"] != nil, backend.isHTTP, setsSources {
         server.line.note(
           .open,
           "After `set-src`, this server's PROXY header now names the proxy in front, not the client. "
             + "Let the server read the client's address from a header that a route sets to `{source}`.")
       }
-      let name = names.first { $0.0 === server.line }?.1 ?? server.name
+      let name = names[ObjectIdentifier(server.line)] ?? server.name
       if name != server.name {
         server.line.note(
           .changed, "This server is now called \(name), because an `affinity_group` pairs servers by name.")
@@ -293,7 +295,7 @@ extension HAProxyTranslator {
           + "Put a web server in front of this server.")
     }
     let closing = backend.closing
-    if backend.lines.take("http-reuse")?[1] == "never" || closing != nil { pool["reuse"] = "never" }
+    if backend.take("http-reuse")?[1] == "never" || closing != nil { pool["reuse"] = "never" }
     if closing?[1].isOne(of: "httpclose forceclose") == true {
       closing?.note(
         .changed,

@@ -35,9 +35,6 @@ extension HAProxyTranslator {
     return name
   }
 
-  /// Tools will ask for servers by their names and weights.
-  var hasTools: Bool { sections.contains { $0.lines.contains { $0[0] == "stats" } } }
-
   func addTools(_ proxies: [Section], _ rules: RuleBook) {
     var section: Mapping = Mapping([
       "sockets": RuntimeSockets(global: global).translate(), "statistics_port": statisticsPort.map(YAML.number),
@@ -69,19 +66,24 @@ extension HAProxyTranslator {
   func noteName(_ name: String, of kind: String, formerly former: String) {
     guard name.parts("/").last != former, former.isForeignName else { return }
     var known: Mapping = names[kind]?.mapping ?? Mapping()
+    // With a single reference to the map, the change copies nothing.
+    names[kind] = ""
     known[name] = .text(former)
     names[kind] = known.value
   }
 
-  private func mayGuardMetrics(_ line: Directive, in proxy: Section) -> Bool {
+  private func leadsToMetrics(_ proxy: Section) -> Bool {
     func exports(_ proxy: Section?) -> Bool { proxy?.lines.contains { $0[2] == "prometheus-exporter" } ?? false }
+    return exports(proxy) || proxy.lines.contains { $0[0].hasSuffix("_backend") && exports(backends[$0[1]]) }
+  }
+
+  private func mayGuardMetrics(_ line: Directive, isOnTheWay: Bool) -> Bool {
     if line[0] == "stats" { return false }
     if line[0] == "bind" {
       return line[1].contains("/") || line.words.contains { $0.isOne(of: "verify crt-list interface namespace") }
     }
     if line.words.contains(where: { $0.isOne(of: "auth block deny reject tarpit silent-drop") }) { return true }
-    guard exports(proxy) || proxy.lines.contains(where: { $0[0].hasSuffix("_backend") && exports(backends[$0[1]]) })
-    else { return false }
+    guard isOnTheWay else { return false }
     // On the way to the exporter, any test of more than the path may keep clients out.
     let fetches =
       line[0] == "acl" ? [line[2]] : line.words.indices.filter { line[$0].hasSuffix("{") }.map { line[$0 + 1] }
@@ -92,7 +94,10 @@ extension HAProxyTranslator {
     let lines = proxies.flatMap(\.lines)
     guard lines.contains(where: \.exportsMetrics) else { return }
     let port: Int = freePort(from: Self.usualAPIPort)
-    let isGuarded = proxies.contains { proxy in proxy.lines.contains { mayGuardMetrics($0, in: proxy) } }
+    let isGuarded = proxies.contains { proxy in
+      let isOnTheWay: Bool = leadsToMetrics(proxy)
+      return proxy.lines.contains { mayGuardMetrics($0, isOnTheWay: isOnTheWay) }
+    }
     draft.others["api"] = .of([
       "listen": .text("127.0.0.1:\(port)"), "token": .text("file:" + Translation.tokenFile),
       "metrics": isGuarded ? "token" : nil,

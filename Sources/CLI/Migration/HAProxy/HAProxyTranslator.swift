@@ -20,6 +20,14 @@ final class HAProxyTranslator {
   var nameServers = NameServers()
   /// By the head of each frontend.
   var listeners: [ObjectIdentifier: [String]] = [:]
+  /// Tools will ask for servers by their names and weights.
+  lazy var hasTools: Bool = sections.contains { !$0.all("stats").isEmpty }
+  lazy var setsSources: Bool = sections.contains { !$0.all("http-request", "set-src").isEmpty }
+  lazy var siblings: SiblingBackends = SiblingBackends(sections)
+  /// The ports of the binds on every IPv4 address.
+  lazy var wildcardPorts: Set<String> = Set(
+    sections.flatMap { $0.all("bind") }.flatMap { $0[1].parts(",") }.compactMap(SocketAddress.init)
+      .filter { $0.host == "*" }.map(\.port))
 
   init(sections: [Section], draft: Draft) {
     self.sections = ImpliedMode(sections: sections).applied()
@@ -59,7 +67,7 @@ final class HAProxyTranslator {
     draft.others["balancer"] = .of(["threads": global.take("nbthread").flatMap { $0.number($0[1], 1...64) }])
     let serving = proxies.filter { proxy in proxy.isFrontend && !statisticsFrontends.contains { $0 === proxy.head } }
     draft.others["log"] = .of(["access": LogTranslator(translator: self).access(serving)])
-    for cookie in proxies.compactMap(AffinityCookie.init) { proxies.forEach(cookie.noteReaders) }
+    AffinityCookie.noteReaders(in: proxies)
     nameServers.translate(sections, into: draft)
   }
 
@@ -76,11 +84,12 @@ final class HAProxyTranslator {
 
   /// HAProxy reads HTTP in a frontend of mode tcp as soon as its backends do.
   private func markTCPLines(_ proxies: [Section]) {
+    let backends: [Section] = proxies.filter(\.isBackend)
+    let byName: [String: [Section]] = Dictionary(grouping: backends, by: \.name)
     func readsHTTP(_ proxy: Section) -> Bool {
       let names: [String] = proxy.lines.filter { $0[0].isOne(of: "use_backend default_backend") }.map { $0[1] }
       let isDynamic: Bool = names.contains { $0.contains("%") }
-      let used: [Section] =
-        names.isEmpty ? [] : proxies.filter { $0.isBackend && (isDynamic || names.contains($0.name)) }
+      let used: [Section] = isDynamic ? backends : names.flatMap { byName[$0] ?? [] }
       return proxy.isHTTP || !used.isEmpty && (isDynamic ? used.contains(where: \.isHTTP) : used.allSatisfy(\.isHTTP))
     }
     let ofHTTP: [Section] = proxies.filter(readsHTTP)
@@ -111,8 +120,8 @@ final class HAProxyTranslator {
     func modifiers(_ proxy: Section) -> [Directive] {
       proxy.lines.filter { $0[0].isOne(of: "force-persist ignore-persist") || $0.words == ["option", "persist"] }
     }
-    let effective = proxies.filter(\.isSticky).flatMap(modifiers)
-    for line in proxies.filter(\.isBackend).flatMap(modifiers) where !effective.contains(where: { $0 === line }) {
+    let effective = Set(proxies.filter(\.isSticky).flatMap(modifiers).map(ObjectIdentifier.init))
+    for line in proxies.filter(\.isBackend).flatMap(modifiers) where !effective.contains(ObjectIdentifier(line)) {
       line.note(
         .needless, "Without a cookie or a stick rule in the backend, this line had no effect in HAProxy either.")
     }

@@ -25,7 +25,7 @@ struct LogTranslator {
   func access(_ frontends: [Section]) -> YAML? {
     for section in translator.sections {
       _ = section.option(among: "httplog tcplog httpslog")
-      for line in section.lines.all("log", "global") { line.take() }
+      for line in section.all("log", "global") { line.take() }
     }
     let logging = frontends.filter { !targets(of: $0).isEmpty }
     let (lines, captured): ([Directive], YAML?) = (logging.flatMap(targets), captures(logging))
@@ -34,7 +34,7 @@ struct LogTranslator {
         slot.line.note(.changed, "Rules and log formats that read this capture get a placeholder, which ignores `len`.")
       }
     }
-    for line in translator.sections.flatMap({ $0.lines.all("log") }) where line[1] != "global" {
+    for line in translator.sections.flatMap({ $0.all("log") }) where line[1] != "global" {
       line.note(
         .changed,
         "Messages about servers and processes now go to the agent's journal and `afloat events`, in other words.")
@@ -63,7 +63,7 @@ struct LogTranslator {
         "Lines now have the syslog header of RFC 3164, not \(format). Make sure that the receiver accepts it.")
     }
     let common: Directive? = translator.global.take("log-tag")
-    let tags: [Directive?] = frontends.map { $0.lines.take("log-tag") ?? common }
+    let tags: [Directive?] = frontends.map { $0.take("log-tag") ?? common }
     let wish: String = tags[0]?[1] ?? "haproxy"
     let tag: String =
       wish.isMade(of: "._-") && wish.count <= 32 && wish.prefix(1).allSatisfy({ $0.isLetter || $0.isNumber })
@@ -121,7 +121,7 @@ struct LogTranslator {
   }
 
   private func filter(_ frontends: [Section]) -> YAML? {
-    let lines = frontends.compactMap { $0.lines.take("option", "dontlog-normal") }
+    let lines = frontends.compactMap { $0.take("option", "dontlog-normal") }
     if lines.count == frontends.count { return "errors" }
     for line in lines {
       line.note(

@@ -14,7 +14,7 @@ struct NameServers {
   func translate(_ sections: [Section], into draft: Draft) {
     let system = draft.surroundings.read("/etc/resolv.conf")?.fields ?? []
     for section in sections where section.kind == "resolvers" {
-      let addresses = section.lines.all("nameserver").map { SocketAddress($0[2].after("udp@") ?? $0[2]) }
+      let addresses = section.all("nameserver").map { SocketAddress($0[2].after("udp@") ?? $0[2]) }
       if addresses.allSatisfy({ ["", "53"].contains($0?.port) && system.contains($0?.host ?? "") }) { continue }
       let endpoints = addresses.compactMap { address -> YAML? in
         guard let address, IPAddress(address.host) != nil else { return nil }
@@ -24,7 +24,7 @@ struct NameServers {
       let (pools, hosts) = (Set(own.map(\.pool)), Set(own.map(\.host)))
       let isMixed = uses.contains { $0.section != section.name && (pools.contains($0.pool) || hosts.contains($0.host)) }
       guard !own.isEmpty, !isMixed, endpoints.count == addresses.count, endpoints.count <= 3,
-        section.lines.all("parse-resolv-conf").isEmpty
+        section.all("parse-resolv-conf").isEmpty
       else {
         section.head.noteBlock(
           .incomplete,

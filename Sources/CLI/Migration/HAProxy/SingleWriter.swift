@@ -10,7 +10,7 @@ struct SingleWriter {
 
   /// Nil unless the backend has such a table, and fits one pool.
   init?(_ backend: Section, _ servers: [Server]) {
-    let rules: [Directive] = backend.lines.all("stick")
+    let rules: [Directive] = backend.all("stick")
     guard !backend.isHTTP, rules.count == 1, rules[0].words.count == 3, rules[0][1] == "on",
       Sample(rules[0][2]).name.isOne(of: Self.samples), (2...Self.maximumServerCount).contains(servers.count),
       servers.allSatisfy({ $0.line[0] == "server" && $0.portRule == servers[0].portRule })
@@ -23,7 +23,7 @@ struct SingleWriter {
       .changed,
       "The stick table becomes `balance: one`: all clients of all nodes get the same server, until it fails or is drained. "
         + "Afloat then resets its connections. The first choice is the first healthy server, as listed.")
-    backend.lines.take("balance")?.note(.needless, "No algorithm is needed, because one server gets all clients.")
+    backend.take("balance")?.note(.needless, "No algorithm is needed, because one server gets all clients.")
     return Mapping(["balance": "one"])
   }
 }

@@ -105,7 +105,9 @@ struct KeepalivedParser {
           place, "cannot read \(path)",
           "run the import on the host that has this file; an include pattern may contain only one *")
       }
-      try read(.init(path: path, text: text))
+      let file: Translation.File = Translation.File(path: path, text: text)
+      try draft.admit(file)
+      try read(file)
     }
   }
 
@@ -115,6 +117,7 @@ struct KeepalivedParser {
     for piece in pieces.dropFirst() {
       let name = String(piece.drop { $0 == "{" }.prefix { String($0).isMade(of: "_") })
       if let value = definitions[name], let rest = piece.after("{\(name)}") ?? piece.after(name) {
+        try draft.register(byteCount: value.utf8.count, at: place)
         result += value + rest
       } else {
         result += "$" + piece

@@ -112,9 +112,10 @@ struct VirtualServers {
   }
 
   func check(_ lines: [Directive], isUDP: Bool = false) -> YAML {
+    let common: [Directive] = lines.filter { $0[0] != "real_server" }
     let checks = lines.all("real_server").flatMap { server in
       server.children.filter { $0[0].hasSuffix("_CHECK") || $0[0].hasSuffix("_GET") }
-        .map { (checker: $0, value: check($0.take(), outer: lines + server.children, isUDP: isUDP)) }
+        .map { (checker: $0, value: check($0.take(), outer: common + server.children, isUDP: isUDP)) }
     }
     let interval = lines.take("delay_loop")
     guard var check = checks.first?.value else { return "none" }

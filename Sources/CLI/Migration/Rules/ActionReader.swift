@@ -230,7 +230,7 @@ struct ActionReader {
   private func edit(_ name: String, _ format: String?, replaces: Bool = true) -> Rule.Action? {
     let lower = name.lowercased()
     if !isOfResponse, lower == "host" {
-      if line.fixedHost == nil || !proxy.isBackend || !proxy.lines.all("server-template").isEmpty {
+      if line.fixedHost == nil || !proxy.isBackend || !proxy.all("server-template").isEmpty {
         return .close(
           "Matching requests are now refused, because Afloat can set the Host header only to a fixed "
             + "value per server. Use a fixed value without a condition, in a backend that has no server-template, "

@@ -22,6 +22,15 @@ struct Bounds {
 
   init(exactly matches: [Match]) { self.init(matches, matches, nil) }
 
+  /// It joins halves, because each `or` goes through all values of both sides.
+  init(anyOf parts: ArraySlice<Bounds>) {
+    let half: Int = parts.count / 2
+    self =
+      half == 0
+      ? Bounds(false).or(parts.first ?? Bounds(false))
+      : Bounds(anyOf: parts.prefix(half)).or(Bounds(anyOf: parts.dropFirst(half)))
+  }
+
   init(unknown cause: String) { self.init(nil, nil, cause) }
 
   private init(_ surely: [Match]?, _ possibly: [Match]?, _ cause: String?) {

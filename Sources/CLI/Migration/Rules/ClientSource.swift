@@ -41,7 +41,7 @@ struct ClientSource {
           + "Write it as an `http-request` rule of the frontend, and import again."
       ).advice
     }
-    guard frontend.lines.all("http-request", "set-src").first === rule.line else { return secondAdvice }
+    guard frontend.all("http-request", "set-src").first === rule.line else { return secondAdvice }
     do { _ = try ClientSource(rule, frontend, bind, book) } catch { return error.advice }
     return secondAdvice
   }
@@ -50,7 +50,7 @@ struct ClientSource {
     let sample = Sample(rule.line[2])
     let arguments = sample.argument.lowercased().parts(",")
     (line, header) = (rule.line, arguments[0])
-    let earlier = frontend.lines.all("tcp-request") + frontend.lines.all("http-request").prefix { $0 !== rule.line }
+    let earlier = frontend.all("tcp-request") + frontend.all("http-request").prefix { $0 !== rule.line }
     let interfering = earlier.first { other in
       other[1] == "allow" || other[2].lowercased() == arguments[0] || other.words.contains { $0.hasPrefix("track-sc") }
     }

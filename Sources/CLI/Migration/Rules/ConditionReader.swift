@@ -58,8 +58,8 @@ struct ConditionReader {
   }
 
   private mutating func named(_ name: String) -> Bounds {
-    let lines = rule.proxy.lines.all("acl", name)
-    guard lines.isEmpty else { return lines.reduce(Bounds(false)) { $0.or(test($1.take().words(from: 2), $1)) } }
+    let lines = rule.proxy.all("acl", name)
+    guard lines.isEmpty else { return Bounds(anyOf: lines.map { test($0.take().words(from: 2), $0) }[...]) }
     let text = Self.predefined[name] ?? name.after("METH_").map { "method \($0)" }
     return text.map { test($0.fields, rule.line) } ?? Bounds(unknown: name)
   }
@@ -105,7 +105,7 @@ struct ConditionReader {
 
   private mutating func guessed(_ comparison: Comparison) -> Bounds? {
     if !view.isResponse, view.shows(header: "authorization"),
-      let set = UserSet(comparison, in: book.translator.sections)
+      let set = book.users(comparison)
     {
       if view.signIn?.isSubset(of: set) == true { return Bounds(true) }
       guard case .challenge = rule.action else { return nil }
@@ -186,7 +186,7 @@ struct ConditionReader {
     case "ssl_fc_sni" where isHTTP:
       // Browsers send the same name in both places, but a proxy in front may not.
       line.note(
-        rule.proxy.lines.all("http-request", "set-src").isEmpty ? .changed : .incomplete,
+        rule.proxy.all("http-request", "set-src").isEmpty ? .changed : .incomplete,
         "`ssl_fc_sni` becomes a condition on the host: in mode http, "
           + "Afloat matches the Host header instead of the SNI name.")
       return bind.tls == nil ? Bounds(false) : host(comparison, line)
@@ -266,7 +266,7 @@ struct ConditionReader {
     return anchored.patterns(start: start, end: #"\s*(?:[;,]|$)"#).map { Bounds(.header("cookie"), $0) }
   }
 
-  private static func plainName(_ value: String, method: String) -> Criterion.Value? {
+  static func plainName(_ value: String, method: String) -> Criterion.Value? {
     guard value.isMade(of: ".-_"), !value.hasSuffix("."), !value.hasPrefix("..") else { return nil }
     if value.hasPrefix(".") { return method == "end" ? .suffix(value.lowercased()) : nil }
     return method == "str" ? .exact(value.lowercased()) : nil
@@ -286,11 +286,11 @@ struct ConditionReader {
     var others = comparison
     others.ignoresCase = true
     let plain = comparison.values.compactMap { Self.plainName($0, method: comparison.method) }
-    others.values.removeAll { Self.plainName($0.parts(":")[0], method: comparison.method).map(plain.contains) ?? false }
+    let known: Set<Criterion.Value> = Set(plain)
+    others.values.removeAll { Self.plainName($0.parts(":")[0], method: comparison.method).map(known.contains) ?? false }
     for name in others.values.filter({ $0.contains(":") }).map({ $0.parts(":")[0] }) {
-      let isShadowed = rule.proxy.lines.contains { other in
-        other.words.dropFirst(2).contains(name) && !other.words.starts(with: line.words.prefix(2))
-          && other.words.contains { $0.lowercased().hasSuffix("hdr(host)") } && !rule.condition.contains(other[1])
+      let isShadowed = book.lines(of: rule.proxy, comparingHostWith: name).contains { other in
+        !other.words.starts(with: line.words.prefix(2)) && !rule.condition.contains(other[1])
       }
       if isShadowed {
         line.note(

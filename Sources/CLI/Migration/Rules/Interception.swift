@@ -10,7 +10,7 @@ struct Interception {
 
   init?(_ line: Directive, condition: [String], of proxy: Section, _ translator: HAProxyTranslator) {
     guard line.words.starts(with: ["http-response", "return"]), condition.first == "if" else { return nil }
-    let named = condition.count == 2 ? proxy.lines.all("acl", condition[1]) : []
+    let named = condition.count == 2 ? proxy.all("acl", condition[1]) : []
     let isInline = condition[at: 1] == "{" && condition.firstIndex(of: "}") == condition.count - 1
     guard isInline || named.count == 1 else { return nil }
     let test = Comparison(isInline ? Array(condition.dropFirst(2).dropLast()) : named[0].words(from: 2)) { _ in nil }

@@ -12,7 +12,7 @@ extension Match {
       let pieces = criterion.values.chunks(of: Criterion.maximumValues).map {
         Criterion(subject: criterion.subject, values: $0)
       }
-      variants = variants.prefix([Match].maximumCount + 1).flatMap { start in pieces.map { start + [$0] } }
+      variants = variants.prefix(RouteTable.maximumRoutes + 1).flatMap { start in pieces.map { start + [$0] } }
     }
     return variants.map {
       var match = Self.mapping($0, groups: groups)
@@ -87,10 +87,11 @@ extension Criterion {
     let texts = values.map(\.text)
     if values == texts.map(Value.exact) { return ("path", texts) }
     var prefixes: [String] = []
+    let known: Set<Value> = Set(values)
     for value in values {
-      if case .exact(let path) = value, values.contains(.prefix(path + "/")) { continue }
+      if case .exact(let path) = value, known.contains(.prefix(path + "/")) { continue }
       guard case .prefix(let path) = value, let bare = path.before("/") else { return nil }
-      prefixes.append(values.contains(.exact(bare)) ? bare : path)
+      prefixes.append(known.contains(.exact(bare)) ? bare : path)
     }
     return ("path_prefix", prefixes)
   }

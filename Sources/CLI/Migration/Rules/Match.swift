@@ -49,15 +49,27 @@ struct Criterion: Hashable {
 
   var lists: [String] { values.compactMap { if case .list(let path) = $0 { path } else { nil } } }
 
-  private func covers(_ value: Value) -> Bool { values.contains { $0.covers(value) } }
+  /// Those of the values that this criterion covers. Exact values and patterns cover only themselves, so a set finds them.
+  private func covered(_ others: [Value]) -> [Value] {
+    guard values.count > 1, others.count > 1 else { return others.filter { one in values.contains { $0.covers(one) } } }
+    let equal: Set<Value> = Set(values)
+    let wide: [Value] = values.filter {
+      switch $0 {
+      case .prefix, .suffix, .network: true
+      case .exact, .list, .pattern: false
+      }
+    }
+    return others.filter { one in equal.contains(one) || wide.contains { $0.covers(one) } }
+  }
+
   func covers(_ other: Criterion) -> Bool {
-    subject == other.subject && (self == other || other.values.allSatisfy(covers))
+    subject == other.subject && (self == other || covered(other.values).count == other.values.count)
   }
 
   /// Nil where one criterion cannot express both.
   func intersection(_ other: Criterion) -> Criterion? {
     guard subject == other.subject, isPlain, other.isPlain else { return nil }
-    return Criterion(subject: subject, values: (values.filter(other.covers) + other.values.filter(covers)).distinct)
+    return Criterion(subject: subject, values: (other.covered(values) + covered(other.values)).distinct)
   }
 }
 
@@ -93,13 +105,15 @@ struct Match: Hashable {
   }
 
   /// True only where it is certain.
-  func covers(_ other: Match) -> Bool { other.and(self) == other }
+  func covers(_ other: Match) -> Bool {
+    required.allSatisfy { other.required.contains(where: $0.covers) } && other.and(self) == other
+  }
 
   var negated: [Match] { required.map { Match(excluded: [$0]) } + excluded.map { Match(required: [$0]) } }
 }
 
 extension [Match] {
-  /// Afloat's limit of routes. A longer disjunction is given up as nil.
+  /// A longer disjunction is given up as nil.
   static let maximumCount = 256
 
   func and(_ other: [Match]) -> [Match]? {

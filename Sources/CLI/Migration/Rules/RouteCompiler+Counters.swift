@@ -4,7 +4,7 @@ extension RouteCompiler {
   /// Conditions take counters as zero, which is true of a new client. Two kinds of threshold become limits.
   func limits(of rule: Rule, _ reader: ConditionReader) -> [Fork] {
     let counter = reader.counters[0]
-    let tracking = (frontend.lines + rule.proxy.lines).filter { $0.words.contains { $0.hasPrefix("track-sc") } }
+    let tracking = frontend.trackingLines + rule.proxy.trackingLines
     let tracksSources =
       !tracking.isEmpty
       && tracking.allSatisfy { $0.words.contains("src") && !$0.words.contains { $0.isOne(of: "if unless") } }
@@ -89,7 +89,7 @@ extension RouteCompiler {
   private func period(_ tracking: [Directive], _ proxy: Section) -> String? {
     let names = tracking.flatMap { line in line.words.value(after: "table").map { [$0] } ?? [frontend.name, proxy.name]
     }
-    let tables = book.translator.sections.filter { names.contains($0.name) }.flatMap { $0.lines.all("stick-table") }
+    let tables = book.translator.sections.filter { names.contains($0.name) }.flatMap { $0.all("stick-table") }
     let periods = tables.flatMap(\.words).flatMap { $0.parts(",") }.compactMap {
       $0.after("http_req_rate(")?.before(")")
     }

@@ -18,7 +18,7 @@ extension RouteCompiler {
     case .signIn, .close, .redirect: isLooser = appliesLess
     case .allow: isLooser = appliesMore
     case .backend:
-      isLooser = (appliesLess || appliesMore) && book.backends(of: frontend).contains { book.guards($0.name) }
+      isLooser = (appliesLess || appliesMore) && hasGuardingBackend
     case .limit: isLooser = appliesLess || missesSlash
     case .edit(let edit): isLooser = edit.replaces && !edit.isOfResponse || edit.format == nil
     case .setVariable, .unsetVariable: isLooser = true

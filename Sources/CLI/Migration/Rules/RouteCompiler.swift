@@ -2,8 +2,10 @@
 // symbolically: each condition forks the run, and each way to an answer or a pool becomes a route.
 
 final class RouteCompiler {
-  /// Limits of rules run for one bind and of nested forks. Beyond them the listener refuses everything.
+  /// Limits of rules run for one bind and of nested forks. Beyond them the listener refuses everything. Each rule of the frontend
+  /// adds to the first, so that it stops only rules that multiply.
   private static let maximumSteps = 20_000
+  private static let stepsPerRule = 64
   private static let maximumDepth = 64
 
   /// One way through the rules.
@@ -13,6 +15,8 @@ final class RouteCompiler {
     var treatment = Treatment()
     var origin: Directive?
     var depth = 0
+    /// Set while `rules` is the end of the frontend's whole list.
+    var index: RulesByHost?
     /// The percentages of the pools, once a backend with servers is chosen.
     var shares = Mapping()
   }
@@ -23,8 +27,11 @@ final class RouteCompiler {
   let frontend: Section
   let bind: Bind
   let isHTTP: Bool
-  private var table = RouteTable()
-  private var steps = 0
+  private var table: RouteTable
+  private var stepsLeft: Int
+  private let frontendLines: Set<ObjectIdentifier>
+  private let responseRules: [Rule]
+  lazy var hasGuardingBackend: Bool = book.backends(of: frontend).contains { book.guards($0.name) }
   var connectionsPerSource: YAML?
   let forwarding: Forwarding
   /// The listener's `compress`, if all its backends agree.
@@ -35,6 +42,11 @@ final class RouteCompiler {
     self.frontend = frontend
     self.bind = bind
     self.isHTTP = isHTTP
+    let rules: [Rule] = book.rules(of: frontend)
+    table = RouteTable(ruleCount: rules.count)
+    stepsLeft = Self.maximumSteps + Self.stepsPerRule * rules.count
+    frontendLines = Set(rules.map { ObjectIdentifier($0.line) })
+    responseRules = rules.filter { $0.phase == .response }
     let backends = book.backends(of: frontend)
     forwarding = Forwarding(
       frontend: frontend, backends: backends, isAfloats: book.translator.managesForwarding,
@@ -51,16 +63,17 @@ final class RouteCompiler {
     start.view = MessageView(seesPeer: forwarding.client != nil, hidesForwarded: forwarding.isAfloats)
     start.variables = Captures(frontend).variables(start.view)
     for name in book.translator.variables { start.variables[name] = .unset }
-    start.isSilent = isHTTP && !frontend.lines.all("no", "log").map { $0.take() }.isEmpty && frontend.logLines.isEmpty
+    start.isSilent = isHTTP && !frontend.all("no", "log").map { $0.take() }.isEmpty && frontend.logLines.isEmpty
     do {
-      try follow(Run(rules: book.rules(of: frontend).filter { $0.phase != .response }[...], treatment: start))
+      let rules: [Rule] = book.rules(of: frontend).filter { $0.phase != .response }
+      try follow(Run(rules: rules[...], treatment: start, index: isHTTP ? RulesByHost(rules) : nil))
       return try table.keys(isHTTP: isHTTP)
     } catch {
       book.translator.draft.lists.giveUp(error.lists)
       frontend.head.note(
         .closed,
-        "Afloat refuses all traffic to this frontend, because its rules need more than 256 routes, "
-          + "the limit for a listener. Use fewer \(isHTTP ? "conditional header rules" : "conditions"), or split the frontend."
+        "Afloat refuses all traffic to this frontend, because its rules multiply too often, or need more than "
+          + "\(RouteTable.maximumRoutes) routes. Use fewer \(isHTTP ? "conditional header rules" : "conditions"), or split the frontend."
       )
       return Mapping(["routes": isHTTP ? .list([.map(Self.closed)]) : nil])
     }
@@ -71,8 +84,8 @@ final class RouteCompiler {
   private func follow(_ start: Run) throws(RouteTable.Overflow) {
     var run = start
     nextRule: while let rule = run.rules.popFirst() {
-      steps += 1
-      guard steps <= Self.maximumSteps, run.depth <= Self.maximumDepth else { throw RouteTable.Overflow() }
+      stepsLeft -= 1
+      guard stepsLeft >= 0, run.depth <= Self.maximumDepth else { throw RouteTable.Overflow() }
       rule.line.take()
       run.treatment.view.isResponse = rule.phase == .response
       for name in book.translator.variables where rule.phase == .response && name.hasPrefix("var(req.") {
@@ -92,6 +105,9 @@ final class RouteCompiler {
         for match in narrowed {
           var fork = run
           (fork.match, fork.origin, fork.depth) = (match, rule.line, run.depth + 1)
+          if !action.leavesRules, let fewer: [Rule] = run.index?.rules(from: run.rules.startIndex, for: match) {
+            (fork.rules, fork.index) = (fewer[...], nil)
+          }
           if try apply(action, of: rule, to: &fork) { try follow(fork) }
         }
       }
@@ -204,7 +220,7 @@ final class RouteCompiler {
       }
       return true
     case .backend(let name):
-      run.rules = rules(ofBackend: name, chosenBy: rule)[...]
+      (run.rules, run.index) = (rules(ofBackend: name, chosenBy: rule)[...], nil)
       run.origin = run.origin ?? rule.line
       if let backend = book.translator.backends[name], let pool = book.translator.pools[name] {
         run.shares = shares(of: backend, pool: pool, run.treatment)
@@ -213,7 +229,7 @@ final class RouteCompiler {
       }
       return true
     case .statistics(let rules, _):
-      run.rules = rules[...]
+      (run.rules, run.index) = (rules[...], nil)
       return true
     case .deny(let answer), .answer(let answer): ending = (answer, rule.line.origin)
     case .redirect(let redirect): return try apply(response(to: redirect, rule, run.treatment), of: rule, to: &run)
@@ -282,10 +298,9 @@ final class RouteCompiler {
 
   /// A `listen` section, and defaults that both sides share, run their rules once.
   func ownRules(of backend: Section) -> [Rule] {
-    let front = book.rules(of: frontend)
     let ofFrontends: [Rule.Phase] = [.connection, .session, .monitor, .switching, .fallback]
     return book.rules(of: backend).filter { rule in
-      !ofFrontends.contains(rule.phase) && !front.contains { $0.line === rule.line }
+      !ofFrontends.contains(rule.phase) && !frontendLines.contains(ObjectIdentifier(rule.line))
     }
   }
 
@@ -311,7 +326,7 @@ final class RouteCompiler {
       let edit = HeaderEdit(isOfResponse: false, name: "Accept-Encoding")
       options.append(Rule(line: line, proxy: backend, phase: .fallback, action: .edit(edit)))
     }
-    let rules = ownRules(of: backend) + book.rules(of: frontend).filter { $0.phase == .response }
+    let rules = ownRules(of: backend) + responseRules
     return rules.filter { !$0.runsLast } + rules.filter(\.runsLast) + options + end(last)
   }
 }

@@ -51,6 +51,14 @@ struct Rule {
     case canary(String, share: Double)
     /// Afloat cannot do this, and it may guard something. The text says why.
     case close(String)
+
+    /// No later rule of the same proxy runs for the request.
+    var leavesRules: Bool {
+      switch self {
+      case .deny, .answer, .backend, .forward, .redirect, .statistics, .close: true
+      default: false
+      }
+    }
   }
 
   let line: Directive

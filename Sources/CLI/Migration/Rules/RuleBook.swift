@@ -4,6 +4,9 @@ final class RuleBook {
   let translator: HAProxyTranslator
   private var known: [ObjectIdentifier: [Rule]] = [:]
   private var lists: [String: [String]] = [:]
+  private var knownBackends: [ObjectIdentifier: [Section]] = [:]
+  private var hostLines: [ObjectIdentifier: [String: [Directive]]] = [:]
+  private var userSets: [[String]: UserSet] = [:]
 
   init(_ translator: HAProxyTranslator) { self.translator = translator }
 
@@ -12,7 +15,7 @@ final class RuleBook {
     let isHTTP = proxy.isHTTP || leadsOnlyToHTTP(proxy)
     var found = proxy.lines.flatMap { self.rules(in: $0, of: proxy, isHTTP: isHTTP) }
     if proxy.isHTTP, let page: StatisticsPage = StatisticsPage(proxy) { found.append(page.rule(translator)) }
-    if proxy.isFrontend, let line = proxy.lines.take("default_backend") ?? (proxy.isBackend ? proxy.head : nil) {
+    if proxy.isFrontend, let line = proxy.take("default_backend") ?? (proxy.isBackend ? proxy.head : nil) {
       found.append(Rule(line: line, proxy: proxy, phase: .fallback, action: .backend(line[1])))
     }
     let rules = Rule.Phase.allCases.flatMap { phase in found.filter { $0.phase == phase } }
@@ -29,8 +32,29 @@ final class RuleBook {
   }
 
   func backends(of frontend: Section) -> [Section] {
-    rules(of: frontend).compactMap { if case .backend(let name) = $0.action { name } else { nil } }.distinct
+    if let found = knownBackends[ObjectIdentifier(frontend.head)] { return found }
+    let found = rules(of: frontend).compactMap { if case .backend(let name) = $0.action { name } else { nil } }.distinct
       .compactMap { translator.backends[$0] }
+    knownBackends[ObjectIdentifier(frontend.head)] = found
+    return found
+  }
+
+  func lines(of proxy: Section, comparingHostWith name: String) -> [Directive] {
+    if let table = hostLines[ObjectIdentifier(proxy.head)] { return table[name] ?? [] }
+    var table: [String: [Directive]] = [:]
+    for line in proxy.lines where line.words.contains(where: { $0.lowercased().hasSuffix("hdr(host)") }) {
+      for word in line.words.dropFirst(2) { table[word, default: []].append(line) }
+    }
+    hostLines[ObjectIdentifier(proxy.head)] = table
+    return table[name] ?? []
+  }
+
+  /// Nil unless the comparison tests a password.
+  func users(_ test: Comparison) -> UserSet? {
+    guard test.sample.name.hasPrefix("http_auth") else { return nil }
+    let key: [String] = [test.sample.name, test.sample.argument, test.method] + test.values
+    if userSets[key] == nil { userSets[key] = UserSet(test, in: translator.sections) }
+    return userSets[key]
   }
 
   /// Whether a backend turns requests away.
@@ -50,7 +74,7 @@ final class RuleBook {
     let notes = ([proxy] + backends(of: proxy)).flatMap { [$0.head] + $0.lines }.flatMap(\.notes)
     let isExact = proxy.kind == "frontend" && !notes.contains(where: \.kind.needsDecision)
     for rule in rules(of: proxy) where !rule.line.isTaken {
-      if isExact, !rule.runsLast, proxy.head.children.contains(where: { $0 === rule.line }) {
+      if isExact, !rule.runsLast, !proxy.inherited.contains(where: { $0 === rule.line }), rule.line !== proxy.head {
         rule.line.note(.needless, "Earlier rules handle every request, so this rule had no effect in HAProxy either.")
         continue
       }
@@ -85,7 +109,7 @@ final class RuleBook {
     let words = Array(line.words.prefix { $0 != "if" && $0 != "unless" })
     var condition = line.words(from: words.count)
     guard isHTTP || line[0].hasPrefix("tcp-") || line[0].hasPrefix("use") else {
-      if proxy.head.children.contains(where: { $0 === line }) {
+      if !proxy.inherited.contains(where: { $0 === line }) {
         line.note(.needless, "This HTTP rule is left out. In mode tcp, it had no effect in HAProxy either.")
       }
       return []
@@ -113,7 +137,7 @@ final class RuleBook {
     }
   }
 
-  /// `use_backend %[SAMPLE,map(FILE,DEFAULT)]` as one rule for each entry.
+  /// `use_backend %[SAMPLE,map(FILE,DEFAULT)]` as rules, in the order of the entries.
   private func mapped(_ line: Directive, _ proxy: Section) -> [Rule]? {
     guard let parts = line[1].after("%[")?.before("]")?.split(separator: ",map"), parts.count == 2 else { return nil }
     let map = Sample(String(parts[1]))
@@ -125,13 +149,35 @@ final class RuleBook {
     guard method != "ip" else { return nil }
     // HAProxy looks prefixes up in a tree, where the longest wins.
     if method == "beg" { entries.sort { $0[0].count > $1[0].count } }
-    var rules = entries.map {
-      let condition = ["if", "{", String(parts[0]), "-m", method, "--", $0[0], "}"]
-      return Rule(line: line, proxy: proxy, phase: .switching, condition: condition, action: .backend($0[1]))
+    let sample = Sample(String(parts[0]))
+    let comparesNames: Bool = method == "str" && (sample.isHost || sample.name.isOne(of: "ssl_sni ssl_fc_sni"))
+    var rules = Self.grouped(entries, comparesNames: comparesNames).map { keys, backend in
+      let condition = ["if", "{", String(parts[0]), "-m", method, "--"] + keys + ["}"]
+      return Rule(line: line, proxy: proxy, phase: .switching, condition: condition, action: .backend(backend))
     }
     // Without an entry HAProxy goes straight to the default backend.
     rules.append(
       Rule(line: line, proxy: proxy, phase: .switching, action: arguments[at: 1].map { .backend($0) } ?? .allow))
     return rules
+  }
+
+  /// Different host names exclude each other, so those of one backend can share a rule. Any other key may overlap with a name, so
+  /// no name moves past it.
+  private static func grouped(_ entries: [[String]], comparesNames: Bool) -> [(keys: [String], backend: String)] {
+    var groups: [(keys: [String], backend: String)] = []
+    var open: [String: Int] = [:]
+    var seen: Set<String> = []
+    for entry in entries where seen.insert(entry[0]).inserted {
+      let (key, backend) = (entry[0], entry[1])
+      let isName: Bool = comparesNames && ConditionReader.plainName(key, method: "str") == .exact(key)
+      if !isName { open = [:] }
+      if let place: Int = open[backend], groups[place].keys.count < Criterion.maximumValues {
+        groups[place].keys.append(key)
+      } else {
+        if isName { open[backend] = groups.count }
+        groups.append(([key], backend))
+      }
+    }
+    return groups
   }
 }

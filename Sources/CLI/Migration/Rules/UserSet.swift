@@ -20,11 +20,10 @@ struct UserSet: Hashable {
     else { return nil }
     (list, origin, groups) = (section.name, "the userlist \(section.name)", test.values)
     section.head.takeBlock()
-    let members = section.lines.all("group").filter { test.values.contains($0[1]) && $0[2] == "users" }.flatMap {
-      $0[3].parts(",")
-    }
+    let members: Set<String> = Set(
+      section.all("group").filter { test.values.contains($0[1]) && $0[2] == "users" }.flatMap { $0[3].parts(",") })
     var seen: Set<String> = []
-    for user in section.lines.all("user") where seen.insert(user[1]).inserted {
+    for user in section.all("user") where seen.insert(user[1]).inserted {
       let options = user.words(from: 2).chunks(of: 2).filter { $0.count == 2 }
       let own = options.last { $0[0] == "groups" }?[1].parts(",") ?? []
       guard groups.isEmpty || members.contains(user[1]) || own.contains(where: test.values.contains) else { continue }
@@ -65,13 +64,16 @@ struct UserSet: Hashable {
     return text.isMade(of: "$./=") && parts.last?.count == length ? text : nil
   }
 
-  func isSubset(of other: UserSet) -> Bool { Set(entries).isSubset(of: other.entries) }
+  /// The entries may be many, and nearly always follow from the rest.
+  func hash(into hasher: inout Hasher) { hasher.combine([list] + groups) }
+
+  func isSubset(of other: UserSet) -> Bool { entries == other.entries || Set(entries).isSubset(of: other.entries) }
 
   /// Nil for two lists, since their hashes cannot be compared.
   func intersection(_ other: UserSet) -> UserSet? {
     var both = self
     both.groups = (groups + other.groups).distinct
-    both.entries = entries.filter(Set(other.entries).contains)
+    if entries != other.entries { both.entries = entries.filter(Set(other.entries).contains) }
     return list == other.list ? both : nil
   }
 }
