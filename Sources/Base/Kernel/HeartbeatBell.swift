@@ -2,6 +2,7 @@
 // A raw socket gets a copy of each matching datagram, whether multicast or unicast. A filter on a second UDP socket would count
 // every routine heartbeat among the host's UDP errors.
 
+internal import CLinux
 internal import Glibc
 package import Primitives
 
