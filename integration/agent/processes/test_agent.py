@@ -101,10 +101,10 @@ def test_a_second_agent_with_the_same_folders_is_refused(lone):
     assert ask(lone, "GET", "/healthz")[0] == 200
 
 
-def test_a_port_that_is_taken_is_named(lone):
+def test_a_second_agent_with_other_folders_is_refused(lone):
     done = run(lone, *folders(lone.directory, "other"))
     assert done.returncode == 1
-    assert "cannot listen on 0.0.0.0:80: address already in use" in done.stderr
+    assert "cannot listen on 0.0.0.0:80: address already in use by another agent" in done.stderr
 
 
 @pytest.mark.parametrize("binds", [('["*:85"]', '["127.0.0.2:85"]'), ('["127.0.0.2:85"]', '["*:85"]')])
