@@ -27,7 +27,11 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   /// What a configuration lacks for it; a switch with an obstacle is not in force, and its route goes where the
   /// configuration says.
   package func obstacle(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) -> SwitchObstacle? {
-    guard let listener = listeners.first(where: { $0.poolsByRoute[route] != nil }) else { return .noRoute }
+    guard let listener = listeners.first(where: { $0.leadsToPool(by: route) }) else { return .noRoute }
+    return obstacle(at: listener, pools)
+  }
+
+  fileprivate func obstacle(at listener: ListenerConfiguration, _ pools: [PoolConfiguration]) -> SwitchObstacle? {
     if let identity, listener.identity(of: route) != identity { return .otherRoute }
     let own: [String] = keepsSplit == true ? [] : [pool]
     let lines = (own + [share].compactMap(\.self).pools).map(pools.standIns)
@@ -100,11 +104,35 @@ extension [RouteSwitch] {
   package func applied(
     to listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]
   ) -> [ListenerConfiguration] {
-    var result = listeners
-    for change in self where change.obstacle(listeners, pools) == nil {
-      for listener in result.indices { result[listener].apply(change) }
+    let switches: [RouteSwitch] = inForce(listeners, pools)
+    if switches.isEmpty { return listeners }
+    let byRoute: [String: [RouteSwitch]] = Dictionary(grouping: switches, by: \.route)
+    return listeners.map { listener in
+      var result: ListenerConfiguration = listener
+      for change in byRoute[listener.defaultRoute] ?? [] { result.applyToDefault(change) }
+      for index in result.routes.indices {
+        for change in byRoute[result.routes[index].name] ?? [] { result.routes[index].apply(change) }
+      }
+      return result
     }
-    return result
+  }
+
+  /// Those without an obstacle. It goes through the routes once, however many switches there are.
+  package func inForce(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) -> [RouteSwitch] {
+    if isEmpty { return [] }
+    let names: Set<String> = Set(map(\.route))
+    // By route: its listener, without the other routes.
+    var owners: [String: ListenerConfiguration] = [:]
+    for listener in listeners.reversed() {
+      var bare: ListenerConfiguration = listener
+      bare.routes = []
+      if !listener.pool.isEmpty { owners[listener.defaultRoute] = bare }
+      for route in listener.routes.reversed() where names.contains(route.name) && !route.shares.isEmpty {
+        bare.routes = [route]
+        owners[route.name] = bare
+      }
+    }
+    return filter { change in owners[change.route].map { change.obstacle(at: $0, pools) == nil } ?? false }
   }
 
   /// Where the clients go that the configuration sends to `pool`: the pools of its routes as they are switched. Just
@@ -157,17 +185,25 @@ extension ListenerConfiguration {
     return usual + routes.flatMap(\.shares.pools) + routes.compactMap(\.auth?.pool)
   }
 
+  fileprivate func leadsToPool(by route: String) -> Bool {
+    route == defaultRoute && !pool.isEmpty || routes.contains { $0.name == route && !$0.shares.isEmpty }
+  }
+
+  /// A share gets a route at the end, to which the switch then applies.
+  fileprivate mutating func applyToDefault(_ change: RouteSwitch) {
+    guard !pool.isEmpty else { return }
+    if change.keepsSplit != true { pool = change.pool }
+    if change.share != nil { routes.append(RouteConfiguration(name: defaultRoute, action: .pool(pool))) }
+  }
+}
+
+extension RouteConfiguration {
   fileprivate mutating func apply(_ change: RouteSwitch) {
-    if change.route == defaultRoute && !pool.isEmpty {
-      if change.keepsSplit != true { pool = change.pool }
-      if change.share != nil { routes.append(RouteConfiguration(name: defaultRoute, action: .pool(pool))) }
-    }
-    for index in routes.indices where routes[index].name == change.route && !routes[index].shares.isEmpty {
-      let base = change.keepsSplit == true ? routes[index].shares : [PoolShare(pool: change.pool, percent: 100)]
-      routes[index].split = change.share.map(base.setting)
-      let main = base.filter { $0.pool != change.share?.pool }.max { $0.weight < $1.weight } ?? base[0]
-      routes[index].action = .pool(main.pool)
-    }
+    guard !shares.isEmpty else { return }
+    let base = change.keepsSplit == true ? shares : [PoolShare(pool: change.pool, percent: 100)]
+    split = change.share.map(base.setting)
+    let main = base.filter { $0.pool != change.share?.pool }.max { $0.weight < $1.weight } ?? base[0]
+    action = .pool(main.pool)
   }
 }
 

@@ -225,7 +225,8 @@ package struct Configuration: Equatable, Sendable {
         "a minimal file has `listeners:` and `pools:`; for a VIP, add `cluster:` and `vips:`")
     }
     return TypingFaults.Outcome(
-      problems: reader.problems, isSyntax: document.root == nil && !document.problems.isEmpty)
+      problems: reader.excesses.isEmpty ? reader.problems : reader.excesses,
+      isSyntax: document.root == nil && !document.problems.isEmpty)
   }
 
   /// The name of this node: `option` (--node), else `node:`, else the host's name or its part before the first dot.

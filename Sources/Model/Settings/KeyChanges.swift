@@ -129,23 +129,26 @@ struct KeyChanges {
   private mutating func compareItems(_ old: [WrittenValue], _ new: [WrittenValue], at place: Place) {
     let origins = Self.origins(of: new, among: old)
     let kept: [Int] = origins.compactMap(\.self)
-    for index in old.indices where !kept.contains(index) { compare(old[index], nil, at: place.item(old, index)) }
+    for index in Set(old.indices).subtracting(kept).sorted() { compare(old[index], nil, at: place.item(old, index)) }
     for index in new.indices { compare(origins[index].map { old[$0] }, new[index], at: place.item(new, index)) }
     if kept != kept.sorted() { noteOrder(at: place) }
   }
 
   /// For each new item, the index of the old one that it continues: an equal one, or else one with its name, conditions or place.
   private static func origins(of new: [WrittenValue], among old: [WrittenValue]) -> [Int?] {
-    let likenesses: [(Int, Int) -> Bool] = [
-      { old[$0] == new[$1] },
-      { old[$0]["name"] != nil && old[$0]["name"] == new[$1]["name"] },
-      { old[$0]["match"] != nil && old[$0]["match"] == new[$1]["match"] },
-      { $0 == $1 },
+    let likenesses: [([WrittenValue], Int) -> WrittenValue?] = [
+      { $0[$1] }, { $0[$1]["name"] }, { $0[$1]["match"] }, { .text(String($1)) },
     ]
-    var (origins, free) = ([Int?](repeating: nil, count: new.count), Array(old.indices))
-    for isLike in likenesses {
+    var (origins, isFree) = ([Int?](repeating: nil, count: new.count), [Bool](repeating: true, count: old.count))
+    for likeness in likenesses {
+      // The first of equal candidates is at the end.
+      var free: [WrittenValue: [Int]] = [:]
+      for index in old.indices.reversed() where isFree[index] {
+        if let key: WrittenValue = likeness(old, index) { free[key, default: []].append(index) }
+      }
       for index in new.indices where origins[index] == nil {
-        if let found = free.firstIndex(where: { isLike($0, index) }) { origins[index] = free.remove(at: found) }
+        guard let key: WrittenValue = likeness(new, index), let found: Int = free[key]?.popLast() else { continue }
+        (origins[index], isFree[found]) = (found, false)
       }
     }
     return origins

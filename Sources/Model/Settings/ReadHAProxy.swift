@@ -106,7 +106,7 @@ extension Reader {
     }
     var names: [String: String] = [:]
     let known: Set<String> = Set(known)
-    for entry in pairs.compactMap({ pair in field[pair.key].map { (key: pair.key, field: $0) } }) {
+    for entry in pairs.map({ (key: $0.key, field: field.entry($0)) }) {
       guard let name: String = entry.field.text, Self.isForeignName(name) else {
         wrongType(
           entry.field, "a name of up to \(Self.longestForeignName) ASCII characters without spaces", example: "app")

@@ -85,7 +85,12 @@ extension Reader {
     _ pool: String, _ field: Field, _ mode: ProxyMode, _ pools: [PoolConfiguration], _ hasPools: Bool,
     _ references: inout References
   ) {
+    if references.fittingPools[mode]?.contains(pool) == true { return }
     guard references.pools.contains(pool) else {
+      // Further problems are only counted, so they need no remedy.
+      guard problems.count < 2 * SettingsError.maximumCount else {
+        return add(field.position, "\(field.path): there is no pool \"\(pool)\"")
+      }
       let nearest = Spelling.nearest(to: pool, among: references.pools).map { "did you mean \"\($0)\"?" }
       let known =
         references.pools.isEmpty ? "add it under pools:" : "pools are \(references.pools.joined(separator: ", "))"
@@ -93,9 +98,9 @@ extension Reader {
       return
     }
     references.usedPools.insert(pool)
-    for misfit in pools.standIns(behind: pool).flatMap({ $0.misfits(in: mode) }) {
-      add(field.position, "\(field.path): \(misfit.fault)", misfit.remedy)
-    }
+    let misfits: [PoolMisfit] = pools.standIns(behind: pool).flatMap { $0.misfits(in: mode) }
+    for misfit in misfits { add(field.position, "\(field.path): \(misfit.fault)", misfit.remedy) }
+    if misfits.isEmpty { references.fittingPools[mode, default: []].insert(pool) }
   }
 
   func refuseHTTPOnly(_ fields: Fields, _ keys: [String], remedy: String = "remove it, or use mode: http") {

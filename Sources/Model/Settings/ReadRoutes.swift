@@ -20,8 +20,9 @@ extension Reader {
   ) -> [RouteConfiguration] {
     guard let items = list(field, item: Self.routeShape) else { return [] }
     if items.isEmpty { add(field.position, "\(field.path) is empty", "for instance [\(Self.routeShape)]") }
-    if items.count > Self.maximumRoutes {
-      add(field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumRoutes) are supported")
+    guard items.count <= Self.maximumRoutes else {
+      refuseExcess(field, at: field.position, count: items.count, maximum: Self.maximumRoutes)
+      return []
     }
     var routes: [RouteConfiguration] = []
     var catchAll: Position?

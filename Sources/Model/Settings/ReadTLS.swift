@@ -48,8 +48,8 @@ extension Reader {
 
   func remarkOnDoubleTLS(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) {
     for listener in listeners where listener.mode == .tcp && listener.tls == nil {
-      let routes = listener.routes.filter(\.match.testsServerName)
-      for pool in pools where routes.contains(where: { $0.shares.pools.contains(pool.name) }) {
+      let used: Set<String> = Set(listener.routes.filter(\.match.testsServerName).flatMap(\.shares.pools))
+      for pool in pools where used.contains(pool.name) {
         let common = pool.discovery?.tls ?? pool.labelled?.tls
         guard common != nil || pool.servers.contains(where: { $0.tls != nil }) else { continue }
         remarks.append(

@@ -25,6 +25,7 @@ extension Reader {
       (one.servers.map(\.hostName) + [one.discovery?.name]).compactMap(\.self)
     }
     let own = Set(names(pool))
+    guard !own.isEmpty else { return }
     for other in earlier where other.resolvers != pool.resolvers {
       guard let name = names(other).first(where: own.contains) else { continue }
       return add(

@@ -22,10 +22,10 @@ struct Field {
   var word: String? { if case .scalar(let text, isPlain: true) = value.content { text } else { nil } }
 
   /// An entry of a map that has been read already.
-  subscript(key: String) -> Field? {
-    value.pairs.first { $0.key == key }.map {
-      Field(path: "\(path).\(key)", keyPosition: $0.keyPosition, value: $0.value)
-    }
+  subscript(key: String) -> Field? { value.pairs.first { $0.key == key }.map(entry) }
+
+  func entry(_ pair: YAMLPair) -> Field {
+    Field(path: "\(path).\(pair.key)", keyPosition: pair.keyPosition, value: pair.value)
   }
 }
 
@@ -52,6 +52,8 @@ struct Keys {
 /// A class, so that the problems gather while readers call each other; lives for one `parse`.
 final class Reader {
   private(set) var problems: [Problem]
+  /// Maps and lists beyond their limits. They stay unread, so the other problems may only follow from them.
+  private(set) var excesses: [Problem] = []
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
   var errorPagePositions: [String: Position] = [:]
@@ -73,6 +75,11 @@ final class Reader {
 
   func add(_ position: Position, _ message: String, _ remedy: String? = nil) {
     problems.append(Problem(position, message, remedy))
+  }
+
+  func refuseExcess(_ field: Field, at position: Position, count: Int, maximum: Int) {
+    add(position, "\(field.path) has \(count) entries", "at most \(maximum) are supported")
+    excesses += problems.suffix(1)
   }
 
   func keepProblems(where isKept: (Problem) -> Bool) { problems = problems.filter(isKept) }
@@ -126,8 +133,9 @@ final class Reader {
       add(field.position, "\(field.path) must be a map of names, not \(field.value.kind)", shape)
       return nil
     }
-    if pairs.count > maximum {
-      add(pairs[maximum].keyPosition, "\(field.path) has \(pairs.count) entries", "at most \(maximum) are supported")
+    guard pairs.count <= maximum else {
+      refuseExcess(field, at: pairs[maximum].keyPosition, count: pairs.count, maximum: maximum)
+      return nil
     }
     return pairs.compactMap { pair in
       guard NodeName.isValid(pair.key) else {
@@ -370,6 +378,8 @@ struct References {
   var pools: [String] = []
   var servicePools: [ServicePoolMention] = []
   var usedPools: Set<String> = []
+  /// The pools that have passed the checks for a listener in this mode.
+  var fittingPools: [ProxyMode: Set<String>] = [:]
   /// By pool with backups: whether it lacks `on_failback`, and `on_down`.
   var unsetEndings: [String: (onFailback: Bool, onDown: Bool)] = [:]
   /// Pools that stand in for others.

@@ -76,9 +76,7 @@ extension Lint {
   {
     if let found = syntax.name(name) { return found }
     let lower = name.lowercased()
-    let isCopied = listener.routes.contains {
-      if case .forward(_, _, let copy) = $0.auth { copy.contains(lower) } else { false }
-    }
+    let isCopied: Bool = lookup.copiedHeaders.contains(lower)
     let found: Misreading? =
       isCopied && lower != "authorization"
       ? .missing(

@@ -17,13 +17,18 @@ extension Lint {
         if listener.isKeepImplied { configuration.listeners[index].keepAllForwarded() }
         continue
       }
+      // Many routes may name one long list.
+      var results: [[[String]]: (Bool, Bool)] = [:]
       for route in listener.routes {
         // A blocklist refuses no more clients by their own addresses than it did by their proxy's.
         let sides: [Match] =
           route.protects && !route.servesContent ? [route.exception] : [route.exception, route.match]
-        let named: [AddressPrefix] = sides.flatMap { $0.sources + networks($0.sourceFiles) }.filter { $0.length > 0 }
-        if named.isEmpty { continue }
-        let (namesProxy, includesProxy) = Self.compare(named, with: proxies)
+        let (sources, files) = (sides.flatMap(\.sources), sides.flatMap(\.sourceFiles))
+        if sources.isEmpty, files.isEmpty { continue }
+        let key: [[String]] = [sources.map(\.description), files]
+        let (namesProxy, includesProxy) =
+          results[key] ?? Self.compare((sources + networks(files)).filter { $0.length > 0 }, with: proxies)
+        results[key] = (namesProxy, includesProxy)
         // A wider network that decides only about some paths is meant for the visitors.
         let hasPaths: Bool =
           !(route.match.paths + route.match.pathPatterns + route.match.pathPrefixes).isEmpty

@@ -13,6 +13,8 @@ struct RouteLookup {
   /// A route with more pairs of a host and a path is filed under its hosts alone.
   private static let maximumPairCount = 256
 
+  /// The headers that some route takes from its authentication server.
+  private(set) var copiedHeaders: Set<String> = []
   private var places: [Key: [Int]] = [:]
   private var rules: [Int] = []
   private var rulesByDomain: [Substring: [Int]] = [:]
@@ -23,6 +25,7 @@ struct RouteLookup {
       var paths: [String] = route.match.paths.isEmpty ? route.match.pathPrefixes : route.match.paths
       if paths.isEmpty || domains.count * paths.count > Self.maximumPairCount { paths = [""] }
       if route.protects { rules.append(place) }
+      if case .forward(_, _, let copy)? = route.auth { copiedHeaders.formUnion(copy) }
       for domain in domains.isEmpty ? [""] : domains {
         if route.protects { rulesByDomain[domain, default: []].append(place) }
         for path in paths {
