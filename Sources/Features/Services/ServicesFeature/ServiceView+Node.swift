@@ -26,11 +26,11 @@ extension ServiceView {
     var shortage =
       node.shortage == .copies([node.me], missing: 1)
       ? "it is waiting for the health check of its own replica" : node.shortage?.words
-    if role != .witness, let missing: Shortage = node.evidence.missingProof, node.shortage ?? missing == missing {
+    if role != .witness, let missing = node.evidence.missingProof, node.shortage ?? missing == missing {
       let condition: String = missing == .recovered ? "to continue with its data" : "if none will return"
       shortage = "\(missing.words) (\(condition), run afloat resume \(name) --from \(node.me) --accept-loss)"
     }
-    if node.evidence.isRolledBack { shortage = Shortage.restored.words }
+    if node.evidence.isRolledBack { shortage = Services.Shortage.restored.words }
     if phase == .promoting, role == .leader, report?.flushed.count ?? 0 < record?.acknowledgements ?? 0 {
       shortage = "it is waiting for a synchronous replica"
       if node.setup.keepsReplica, !node.setup.isStrict {
