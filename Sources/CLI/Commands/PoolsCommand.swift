@@ -65,9 +65,8 @@ struct CountedPool: Encodable {
 
   init(_ pool: APIPool, _ figures: PoolFigures?) {
     name = pool.name
-    servers = pool.servers.map { server in
-      Server(server: server, figures: figures?.servers.first { $0.name == server.name })
-    }
+    let counted: [String: [ServerFigures]] = Dictionary(grouping: figures?.servers ?? [], by: \.name)
+    servers = pool.servers.map { Server(server: $0, figures: counted[$0.name]?.first) }
     waiting = figures?.waiting
     queued = figures?.queued
     queueFull = figures?.queueFull

@@ -147,9 +147,10 @@ extension Views {
     var notes = writers(of: pools)
     for pool in pools {
       let counted = figures?.pools.first { $0.name == pool.name }
+      let byName: [String: [ServerFigures]] = Dictionary(grouping: counted?.servers ?? [], by: \.name)
       let failed: Set<String> = Set(pool.failedServers.map(\.name))
       for server in pool.servers {
-        let traffic = counted?.servers.first { $0.name == server.name }?.traffic
+        let traffic = byName[server.name]?.first?.traffic
         let counts = traffic?.firstByte.counts ?? []
         func quantile(_ share: Double) -> Cell {
           Cell(Words.milliseconds(LatencyBuckets.quantile(share, counts).map { $0 / 1_000 }))

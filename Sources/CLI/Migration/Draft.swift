@@ -37,11 +37,9 @@ final class Draft {
   /// Refuses a file that is surely beyond the limits, which is much faster than parsing it.
   func admit(_ file: Translation.File) throws(TranslationFault) {
     try register(byteCount: file.text.utf8.count, at: file.path)
-    var isAtStart: Bool = true
-    for byte in file.text.utf8 where byte == 10 || isAtStart && byte > 32 {
-      isAtStart = byte == 10
+    for line in file.text.lines {
       // A line that starts with a small letter holds a directive.
-      guard byte >= 97, byte <= 122 else { continue }
+      guard let first: UInt8 = line.utf8.first(where: { $0 > 32 }), first >= 97, first <= 122 else { continue }
       counts.lines += 1
       guard counts.lines <= Self.maximumDirectives else { throw Self.excess(in: file.path) }
     }

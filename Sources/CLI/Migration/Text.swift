@@ -3,8 +3,23 @@
 import Primitives
 
 extension StringProtocol {
+  /// A plain loop, because this module is not optimised, and a file may have millions of characters.
   var lines: [String] {
-    split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }.map { String($0) }
+    var text: String = String(self)
+    return text.withUTF8 { buffer in
+      guard let bytes = buffer.baseAddress else { return [""] }
+      var (lines, start, place, count): ([String], Int, Int, Int) = ([], 0, 0, buffer.count)
+      while place <= count {
+        let byte: UInt8 = place < count ? bytes[place] : 10
+        if byte == 10 || byte == 13 {
+          lines.append(String(decoding: UnsafeBufferPointer(start: bytes + start, count: place - start), as: UTF8.self))
+          if byte == 13, place + 1 < count, bytes[place + 1] == 10 { place += 1 }
+          start = place + 1
+        }
+        place += 1
+      }
+      return lines
+    }
   }
   var fields: [String] { split(whereSeparator: \.isWhitespace).map { String($0) } }
   var trimmed: String { String(trimmingEnds(while: \.isWhitespace)) }

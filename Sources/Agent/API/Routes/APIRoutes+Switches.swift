@@ -81,7 +81,9 @@ extension APIRoutes {
   }
 
   private static func shortages(_ shares: [PoolShare], _ sources: APISources) -> [String] {
-    sources.pools.filter { shares.pools.contains($0.name) }.compactMap { Verdict.shortage(of: $0, sources)?.text }
+    sources.pools.filter { shares.pools.contains($0.name) }.compactMap {
+      Verdict.shortage(of: $0, sources, PoolUses(sources))?.text
+    }
   }
 
   private static func refuse(

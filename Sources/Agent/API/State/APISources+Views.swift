@@ -163,13 +163,13 @@ extension APISources {
   }
 
   private var proxiedListeners: [APIListener] {
-    let inForce = switches.filter { $0.obstacle(configuration.listeners, configuration.pools) == nil }
+    let inForce = switches.inForce(configuration.listeners, configuration.pools)
+    let byRoute: [String: [RouteSwitch]] = Dictionary(grouping: inForce, by: \.route)
     return zip(configuration.listeners, inForce.applied(to: configuration.listeners, configuration.pools)).map {
       listener, now in
       let status = view.balancer?.listeners.first { $0.name == listener.name }
-      let moved = inForce.filter { listener.poolsByRoute[$0.route] != nil && $0.share == nil }.map {
-        ($0.route, $0.pool)
-      }
+      let own: [RouteSwitch] = byRoute.isEmpty ? [] : listener.poolsByRoute.keys.flatMap { byRoute[$0] ?? [] }
+      let moved = own.filter { $0.share == nil }.map { ($0.route, $0.pool) }
       let switched = Dictionary(moved, uniquingKeysWith: { first, _ in first })
       var shown = APIListener(
         name: listener.name, bind: listener.bind.map(\.description), mode: listener.mode.rawValue, pool: listener.pool,
@@ -177,7 +177,7 @@ extension APISources {
         refused: status?.refused ?? 0, switched: switched)
       let splits = now.routes.compactMap { route in
         route.split.map {
-          APISplit(route: route.name, shares: $0.shown, switched: inForce.contains { $0.route == route.name })
+          APISplit(route: route.name, shares: $0.shown, switched: byRoute[route.name] != nil)
         }
       }
       shown.splits = splits.isEmpty ? nil : splits

@@ -18,6 +18,7 @@ package struct EmptiedPools {
     from before: Configuration, to after: Configuration, switches: [RouteSwitch], orders: [ServerOrder],
     drained: Set<NodeName> = [], isStart: Bool = false
   ) {
+    let ordered: [[String]: [ServerOrder]] = Dictionary(grouping: orders) { [$0.pool, $0.server] }
     func used(_ one: Configuration) -> Set<String> {
       Set(switches.applied(to: one.listeners, one.pools).flatMap(\.pools) + one.directPools)
     }
@@ -25,7 +26,7 @@ package struct EmptiedPools {
       one.pools.standIns(behind: name).allSatisfy { pool in
         pool.discovery == nil
           && !pool.servers.contains { server in
-            let order = orders.first { $0.pool == pool.name && $0.server == server.name }
+            let order = ordered[[pool.name, server.name]]?.first
             return server.administration(under: order) == .ready && order?.weight ?? server.weight > 0
               && server.member.map(drained.contains) != true
           }

@@ -11,34 +11,45 @@ package struct RenamedServers {
   package private(set) var risks: [Risk] = []
 
   package init(from before: Configuration, to after: Configuration, orders: [ServerOrder]) {
-    func server(_ pool: String, _ name: String, in one: Configuration) -> ServerConfiguration? {
-      one.pools.first { $0.name == pool }?.servers.first { $0.name == name }
-    }
+    if orders.isEmpty { return }
+    let (earlier, later) = (before.serversByName, after.serversByName)
+    let ordered: [[String]: [ServerOrder]] = Dictionary(grouping: orders) { [$0.pool, $0.server] }
+    let added = Dictionary(
+      grouping: after.pools.flatMap { pool in
+        pool.servers.filter { earlier[[pool.name, $0.name]] == nil }.map { (pool: pool.name, server: $0) }
+      }, by: \.server.endpoint)
     func serves(_ server: ServerConfiguration, in pool: String) -> Bool {
-      let order: ServerOrder? = orders.first { $0.pool == pool && $0.server == server.name }
+      let order: ServerOrder? = ordered[[pool, server.name]]?.first
       return server.administration(under: order) == .ready && order?.weight != 0
     }
-    for order in orders where server(order.pool, order.server, in: after) == nil {
-      guard let old = server(order.pool, order.server, in: before) else { continue }
+    for order in orders where later[[order.pool, order.server]] == nil {
+      guard let old = earlier[[order.pool, order.server]] else { continue }
       let (name, served) = ("\(order.pool)/\(order.server)", serves(old, in: order.pool))
-      for pool in after.pools {
-        for new in pool.servers where new.endpoint == old.endpoint && new.hostName == old.hostName && new.weight > 0 {
-          guard server(pool.name, new.name, in: before) == nil, serves(new, in: pool.name) != served else { continue }
-          if !served {
-            risks.append(
-              Risk(
-                .overrideLost,
-                "server \(name) is out of service, but would get clients again as \(pool.name)/\(new.name)",
-                remedy: "rename it after its maintenance"))
-          } else if old.startsInMaintenance, new.startsInMaintenance {
-            risks.append(
-              Risk(
-                .overrideLost,
-                "server \(name) is enabled, but would be in maintenance again as \(pool.name)/\(new.name)",
-                remedy: "remove its key maintenance"))
-          }
+      for (pool, new) in added[old.endpoint] ?? [] where new.hostName == old.hostName && new.weight > 0 {
+        guard serves(new, in: pool) != served else { continue }
+        if !served {
+          risks.append(
+            Risk(
+              .overrideLost,
+              "server \(name) is out of service, but would get clients again as \(pool)/\(new.name)",
+              remedy: "rename it after its maintenance"))
+        } else if old.startsInMaintenance, new.startsInMaintenance {
+          risks.append(
+            Risk(
+              .overrideLost,
+              "server \(name) is enabled, but would be in maintenance again as \(pool)/\(new.name)",
+              remedy: "remove its key maintenance"))
         }
       }
+    }
+  }
+}
+
+extension Configuration {
+  /// By the names of the pool and the server.
+  var serversByName: [[String]: ServerConfiguration] {
+    pools.reduce(into: [:]) { table, pool in
+      for server in pool.servers { table[[pool.name, server.name]] = server }
     }
   }
 }

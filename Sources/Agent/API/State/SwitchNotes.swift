@@ -9,7 +9,7 @@ package import Settings
 package enum SwitchNotes {
   /// Of every switch that is kept and not in force.
   package static func warnings(_ switches: [RouteSwitch], _ configuration: Configuration) -> [String] {
-    switches.compactMap { change in
+    switches.blocked(in: configuration).compactMap { change in
       change.obstacle(in: configuration).map { obstacle in
         "the switch of route \(change.route) to pool \(change.target) is not in effect: \(words(obstacle, change)) "
           + "(to remove the switch, run afloat switch \(change.route) --back)"
@@ -31,10 +31,14 @@ package enum SwitchNotes {
   package static func obstacles(
     _ switches: [RouteSwitch], _ before: Configuration, _ after: Configuration
   ) -> [String] {
-    switches.compactMap { change in
+    let routes = Dictionary(grouping: switches.isEmpty ? [] : before.listeners.flatMap(\.routes), by: \.name)
+    let identified: [RouteSwitch] = switches.map { change in
       // Earlier versions kept the place alone.
       var change = change
-      change.identity = change.identity ?? before.identity(ofRoute: change.route)
+      change.identity = change.identity ?? routes[change.route]?.first { !$0.hasOwnName }?.identity
+      return change
+    }
+    return identified.blocked(in: after).compactMap { change in
       guard change.obstacle(in: before) == nil, !change.isConfigured(in: before),
         let obstacle = change.obstacle(in: after)
       else { return nil }
@@ -57,13 +61,15 @@ package enum SwitchNotes {
   {
     func pools(_ shares: [PoolShare]?) -> Set<String> { Set((shares ?? []).filter { $0.weight > 0 }.map(\.pool)) }
     let newPools = Set(after.pools.map(\.name)).subtracting(before.pools.map(\.name))
-    for change in switches where change.obstacle(in: before) == nil && !change.isConfigured(in: before) {
+    for change in switches.blocked(in: after)
+    where change.obstacle(in: before) == nil && !change.isConfigured(in: before) {
+      let known: Set<String> = Set(before.listeners.flatMap(\.sharesByRoute.keys))
       let configured = pools(before.shares(ofRoute: change.route))
       // Another route without a name of its own may only have changed its place.
       let others = Set(before.listeners.flatMap(\.routes).filter { $0.name != change.route }.map(\.identity))
       let newRoutes = after.listeners.flatMap { listener in
         listener.sharesByRoute.filter { name, _ in
-          guard before.shares(ofRoute: name) == nil else { return false }
+          guard !known.contains(name) else { return false }
           return listener.identity(of: name).map { $0 == change.identity || !others.contains($0) } ?? true
         }
       }
@@ -89,10 +95,18 @@ package enum SwitchNotes {
   package static func changes(
     _ switches: [RouteSwitch], _ orders: [ServerOrder], _ before: Configuration, _ after: Configuration
   ) -> [String] {
-    switches.compactMap { change in
-      let (was, isNow) = (change.obstacle(in: before) == nil, change.obstacle(in: after) == nil)
+    let (earlier, later) = orders.isEmpty ? ([:], [:]) : (before.serversByName, after.serversByName)
+    func state(_ one: Configuration) -> (blocked: Set<String>, shares: [String: [PoolShare]]) {
+      let tables: [[String: [PoolShare]]] = switches.isEmpty ? [] : one.listeners.map(\.sharesByRoute)
+      return (
+        Set(switches.blocked(in: one).map(\.route)), tables.reduce(into: [:]) { $0.merge($1) { first, _ in first } }
+      )
+    }
+    let (past, next) = (state(before), state(after))
+    return switches.compactMap { change in
+      let (was, isNow) = (!past.blocked.contains(change.route), !next.blocked.contains(change.route))
       if was && isNow {
-        let (old, new) = (before.shares(ofRoute: change.route), after.shares(ofRoute: change.route))
+        let (old, new) = (past.shares[change.route], next.shares[change.route])
         return old == new || change.isConfigured(in: after)
           ? nil : "route \(change.route) stays with pool \(change.target), because of an earlier `afloat switch`"
       }
@@ -101,28 +115,26 @@ package enum SwitchNotes {
         ? "route \(change.route) goes to pool \(change.target), because of an earlier `afloat switch` "
           + "(to undo it, run afloat switch \(change.route) --back)"
         : "the switch of route \(change.route) to pool \(change.target) is no longer in effect"
-    } + orders.compactMap { returning($0, before, after) } + orders.compactMap { overriding($0, before, after) }
+    } + orders.compactMap { returning($0, earlier[[$0.pool, $0.server]], later[[$0.pool, $0.server]]) }
+      + orders.compactMap { overriding($0, earlier[[$0.pool, $0.server]], later[[$0.pool, $0.server]]) }
   }
 
   /// The server was enabled when the file last had `maintenance`, and that order still holds.
-  private static func overriding(_ order: ServerOrder, _ before: Configuration, _ after: Configuration) -> String? {
-    func startsInMaintenance(_ configuration: Configuration) -> Bool {
-      configuration.pools.first { $0.name == order.pool }?.servers.first { $0.name == order.server }?
-        .startsInMaintenance == true
-    }
-    guard order.overridesFile == true, order.administration != .maint, startsInMaintenance(after),
-      !startsInMaintenance(before)
+  private static func overriding(_ order: ServerOrder, _ before: ServerConfiguration?, _ after: ServerConfiguration?)
+    -> String?
+  {
+    guard order.overridesFile == true, order.administration != .maint, after?.startsInMaintenance == true,
+      before?.startsInMaintenance != true
     else { return nil }
     let name: String = "\(order.pool)/\(order.server)"
     return
       "server \(name) is not in maintenance, because of an earlier override (to undo it, run `afloat server \(name) maint`)"
   }
 
-  private static func returning(_ order: ServerOrder, _ before: Configuration, _ after: Configuration) -> String? {
-    func has(_ configuration: Configuration) -> Bool {
-      configuration.pools.contains { $0.name == order.pool && $0.servers.contains { $0.name == order.server } }
-    }
-    guard has(after), !has(before) else { return nil }
+  private static func returning(_ order: ServerOrder, _ before: ServerConfiguration?, _ after: ServerConfiguration?)
+    -> String?
+  {
+    guard after != nil, before == nil else { return nil }
     let name = "\(order.pool)/\(order.server)"
     var (words, remedies): ([String], [String]) = ([], [])
     switch order.administration {
@@ -159,11 +171,15 @@ extension RouteSwitch {
   }
 }
 
-extension Configuration {
-  fileprivate func identity(ofRoute route: String) -> UInt64? {
-    listeners.lazy.compactMap { $0.identity(of: route) }.first
+extension [RouteSwitch] {
+  /// Those with an obstacle. A route has at most one switch.
+  fileprivate func blocked(in configuration: Configuration) -> [RouteSwitch] {
+    let free: Set<String> = Set(inForce(configuration.listeners, configuration.pools).map(\.route))
+    return filter { !free.contains($0.route) }
   }
+}
 
+extension Configuration {
   func shares(ofRoute route: String) -> [PoolShare]? {
     listeners.lazy.compactMap { $0.sharesByRoute[route] }.first
   }

@@ -9,10 +9,10 @@ internal import Settings
 extension Verdict {
   mutating func judgePools() {
     guard sources.view.balancer != nil else { return }
-    let used = sources.poolsInUse
+    let (used, uses) = (sources.poolsInUse, PoolUses(sources))
     for pool in sources.pools where used.contains(pool.name) {
-      if let shortage = Self.shortage(of: pool, sources) {
-        if shortage.code == .poolOutage, let others: [NodeName] = membersServing(insteadOfThisNode: pool) {
+      if let shortage = Self.shortage(of: pool, sources, uses) {
+        if shortage.code == .poolOutage, let others: [NodeName] = membersServing(insteadOfThisNode: pool, uses) {
           add(
             as: .degraded, .poolOutage, shortage.subject,
             "\(shortage.message) for \(sources.node), but the VIP's clients go to \(others.map(\.text).shortList)",
@@ -23,10 +23,10 @@ extension Verdict {
       } else {
         // Clients meet the holder's view of the servers, not this node's.
         for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
-          let isCovered = Self.standIns(for: pool, sources).contains { standIn in
+          let isCovered = Self.standIns(for: pool, sources, uses).contains { standIn in
             !sources.network.deadPools.contains { $0.name == standIn && $0.holder == holder }
           }
-          let hasClients: Bool = membersWithClients(of: pool.name)?.contains(holder) ?? true
+          let hasClients: Bool = membersWithClients(of: pool.name, uses)?.contains(holder) ?? true
           add(
             as: hasClients && !isCovered ? .critical : .degraded, .poolUnreachable, .pool(pool.name),
             "\(holder) holds a VIP but reaches no server of pool \(pool.name)",
@@ -53,22 +53,21 @@ extension Verdict {
   }
 
   /// Nil unless all clients of the pool go to other members, and each of those reaches a server.
-  private func membersServing(insteadOfThisNode pool: APIPool) -> [NodeName]? {
+  private func membersServing(insteadOfThisNode pool: APIPool, _ uses: PoolUses) -> [NodeName]? {
     // A server that is up here and takes no clients has weight 0 on every member.
     guard !pool.servers.contains(where: { $0.state == .up || $0.state == .backup }),
-      let members: Set<NodeName> = membersWithClients(of: pool.name), !members.contains(sources.node),
+      let members: Set<NodeName> = membersWithClients(of: pool.name, uses), !members.contains(sources.node),
       members.allSatisfy({ sources.network.livePools[$0]?.contains(pool.name) == true })
     else { return nil }
     return members.sorted()
   }
 
   /// The members that hold or share a VIP which leads to the pool. Nil if clients may come to any member.
-  private func membersWithClients(of pool: String) -> Set<NodeName>? {
+  private func membersWithClients(of pool: String, _ uses: PoolUses) -> Set<NodeName>? {
     let configuration: Configuration = sources.configuration
     let floating: [IPAddress] = configuration.vips.flatMap(\.addresses).map(\.address)
     var binds: [IPAddress] = configuration.directListeners(using: [pool]).flatMap(\.bind).map(\.endpoint.address)
-    for listener in sources.switches.applied(to: configuration.listeners, configuration.pools)
-    where listener.pools.contains(where: { configuration.pools.standIns(behind: $0).contains { $0.name == pool } }) {
+    for listener in uses.listeners(reaching: pool) {
       guard configuration.vips.contains(where: { listener.receives(at: $0) }),
         listener.bind.allSatisfy({ $0.address.isUnspecified || floating.contains($0.address) })
       else { return nil }
@@ -77,9 +76,9 @@ extension Verdict {
     var members: Set<NodeName> = []
     for vip in configuration.vips
     where vip.addresses.contains(where: { one in binds.contains { $0.receives(at: one.address) } }) {
-      guard let elector: ElectorStatus = sources.view.elector,
-        let holder: NodeName = elector.vips.first(where: { $0.name == vip.name })?.holder
-      else { return nil }
+      guard let elector: ElectorStatus = sources.view.elector, let holder: NodeName = uses.holders[vip.name] else {
+        return nil
+      }
       members.insert(holder)
       if vip.servers == .all { members.formUnion(elector.steering?.vips[vip.name]?.ready ?? []) }
     }
@@ -126,7 +125,7 @@ extension Verdict {
   }
 
   /// Why none of a pool's servers takes new clients; nil while one does.
-  static func shortage(of pool: APIPool, _ sources: APISources) -> Condition? {
+  static func shortage(of pool: APIPool, _ sources: APISources, _ uses: PoolUses) -> Condition? {
     func condition(_ code: Condition.Code, _ message: String) -> Condition {
       Condition(code, .pool(pool.name), message)
     }
@@ -158,15 +157,13 @@ extension Verdict {
     if let site = site(standingInFor: pool.name, sources) {
       return condition(.poolOnFallback, "\(words); its clients go to site \(site)")
     }
-    guard let standIn = standIns(for: pool, sources).first else { return condition(.poolOutage, words) }
+    guard let standIn = standIns(for: pool, sources, uses).first else { return condition(.poolOutage, words) }
     return condition(.poolOnFallback, "\(words); its clients go to fallback pool \(standIn)")
   }
 
-  private static func standIns(for pool: APIPool, _ sources: APISources) -> [String] {
-    let listeners = sources.switches.applied(to: sources.configuration.listeners, sources.configuration.pools)
-    return listeners.fallbacks(of: pool.name, among: sources.configuration.pools).map(\.name).filter { standIn in
-      sources.pools.contains { $0.name == standIn && $0.servers.contains(where: \.takesNewClients) }
-    }
+  private static func standIns(for pool: APIPool, _ sources: APISources, _ uses: PoolUses) -> [String] {
+    uses.fallbacks(of: pool.name).filter { sources.described(pool: $0).servers.contains(where: \.takesNewClients) }
+      .map(\.name)
   }
 
   /// The site that gets the clients of a pool instead of its servers.

@@ -99,11 +99,11 @@ package struct Forecast: Sendable {
         return (old?.labelled?.label, old?.discovery) == (pool.labelled?.label, pool.discovery) ? known : nil
       }
       let seen: [String: ServerStatus] = known?.byName ?? [:]
+      let earlier: Set<[String]> = Set((old?.servers ?? []).map { [$0.name, $0.authority] })
       return PoolStatus(
         name: pool.name,
         servers: pool.servers.map { server in
-          let isSame: Bool =
-            old?.servers.contains { $0.name == server.name && $0.authority == server.authority } == true
+          let isSame: Bool = earlier.contains([server.name, server.authority])
           return ServerStatus(
             name: server.name, endpoint: server.endpoint,
             state: isSame && seen[server.name]?.state == .down ? .down : .up,

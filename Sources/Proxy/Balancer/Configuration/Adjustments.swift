@@ -28,10 +28,10 @@ struct Adjustments: Equatable {
     let weightsByPool = Dictionary(grouping: weights, by: \.pool)
     for pool in result.pools.indices {
       if !allAddresses.isEmpty { fill(&result.pools[pool]) }
-      for order in weightsByPool[result.pools[pool].name] ?? [] {
-        guard let weight = order.weight,
-          let server = result.pools[pool].servers.firstIndex(where: { $0.name == order.server })
-        else { continue }
+      guard let orders: [ServerOrder] = weightsByPool[result.pools[pool].name] else { continue }
+      let places: [String: Int] = Dictionary(zip(result.pools[pool].servers.map(\.name), 0...)) { first, _ in first }
+      for order in orders {
+        guard let weight = order.weight, let server = places[order.server] else { continue }
         result.pools[pool].servers[server].weight = weight
       }
     }

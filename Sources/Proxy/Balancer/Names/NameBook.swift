@@ -41,10 +41,11 @@ struct NameBook {
       running.pools.first { $0.name == pool.name }.map { (pool, $0) }
     }
     var isNew: Set<String> = []
-    for (pool, before) in pools {
+    for (pool, before) in pools where pool.servers.contains(where: { $0.hostName != nil }) {
+      let earlier = Dictionary(before.servers.filter(\.hasAddress).map { ($0.name, $0) }) { first, _ in first }
       for server in pool.servers {
         guard let name = server.hostName, entries[name] == nil,
-          let old = before.servers.first(where: { $0.name == server.name && $0.hasAddress })
+          let old = earlier[server.name]
         else { continue }
         entries[name] = Entry(
           address: old.endpoint.address, all: [old.endpoint.address], isBorrowed: old.hostName != name)

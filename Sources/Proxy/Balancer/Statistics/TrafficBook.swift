@@ -88,16 +88,26 @@ struct TrafficBook: @unchecked Sendable {
 /// The sum of some lines, word by word.
 struct TrafficSum {
   private var words = [UInt64](repeating: 0, count: TrafficLines.wordCount)
+  private var isEmpty: Bool = true
 
+  /// Most words are zero, and all of an unused server. The plain loop also keeps an unoptimised build fast enough for large pools.
   mutating func add(_ lines: TrafficLines) {
-    for word in 0..<TrafficLines.wordCount { merge(lines.words[word].current, word) }
+    var (word, count): (Int, Int) = (0, TrafficLines.wordCount)
+    while word < count {
+      let value: UInt64 = lines.words[word].current
+      if value != 0 { merge(value, word) }
+      word &+= 1
+    }
   }
 
   mutating func add(_ other: TrafficSum) {
-    for word in 0..<TrafficLines.wordCount { merge(other.words[word], word) }
+    if isEmpty { return self = other }
+    if other.isEmpty { return }
+    for word in 0..<TrafficLines.wordCount where other.words[word] != 0 { merge(other.words[word], word) }
   }
 
   private mutating func merge(_ value: UInt64, _ word: Int) {
+    isEmpty = false
     let isMaximum: Bool = ProxyWord.maxima.contains(word - TrafficLines.proxyWords)
     words[word] = isMaximum ? max(words[word], value) : words[word] &+ value
   }
@@ -115,7 +125,8 @@ struct TrafficSum {
   }
 
   private func histogram(_ start: Int, sum: Int) -> LatencyFigures {
-    LatencyFigures(counts: Array(words[start..<start + LatencyBuckets.count]), sumMicroseconds: words[sum])
+    LatencyFigures(
+      counts: isEmpty ? [] : Array(words[start..<start + LatencyBuckets.count]), sumMicroseconds: words[sum])
   }
 
   /// Those that have happened, but for the usual one.

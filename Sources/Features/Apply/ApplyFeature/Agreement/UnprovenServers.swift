@@ -25,7 +25,8 @@ struct UnprovenServers: Sendable {
         let running = status?.pools.first(where: { $0.name == pool.name })
       else { continue }
       let changesAll = old.check != pool.check || old.discovery != pool.discovery || old.resolvers != pool.resolvers
-      let changed = Set(pool.servers.filter { !old.servers.contains($0) }.map(\.name))
+      let earlier: [String: [ServerConfiguration]] = Dictionary(grouping: old.servers, by: \.name)
+      let changed = Set(pool.servers.filter { earlier[$0.name]?.contains($0) != true }.map(\.name))
       let healthy = Set(running.servers.filter { $0.passedAt != nil }.map(\.name))
       watched[pool.name] = (changesAll ? healthy : healthy.intersection(changed), pool.check.timeout)
     }
