@@ -195,6 +195,8 @@ package struct Configuration: Equatable, Sendable {
     var configuration = Configuration(digest: StableHash.hash(bytes))
     configuration.bytes = bytes
     let outcome = configuration.read(text, file, networks)
+    let excesses: [Problem] = outcome.problems.filter(\.isExcess)
+    guard excesses.isEmpty else { throw SettingsError(file: file, problems: excesses) }
     guard outcome.problems.isEmpty else {
       let problems = TypingFaults.explain(outcome, of: text) { other in
         var trial = Configuration(digest: 0)
@@ -225,7 +227,7 @@ package struct Configuration: Equatable, Sendable {
         "a minimal file has `listeners:` and `pools:`; for a VIP, add `cluster:` and `vips:`")
     }
     return TypingFaults.Outcome(
-      problems: reader.excesses.isEmpty ? reader.problems : reader.excesses,
+      problems: reader.problems,
       isSyntax: document.root == nil && !document.problems.isEmpty)
   }
 

@@ -110,13 +110,14 @@ private struct TreeBuilder {
     byteCount += node.byteCount
     let remedy: String = anchors.isEmpty ? "list fewer entries" : "use fewer YAML aliases"
     guard valueCount <= Document.maximumValueCount else {
-      throw Problem(position, "the file has more than \(Document.maximumValueCount) values", remedy)
+      throw Problem.excess(position, "the file has more than \(Document.maximumValueCount) values", remedy)
     }
     guard byteCount <= Document.maximumTextByteCount else {
-      throw Problem(position, "the file has more than 4 MiB of text once its aliases are expanded", remedy)
+      throw Problem.excess(position, "the file has more than 4 MiB of text once its aliases are expanded", remedy)
     }
     guard depth + node.height <= Document.maximumDepth else {
-      throw Problem(position, "the file nests deeper than \(Document.maximumDepth) levels", Document.remedyForDepth)
+      throw Problem.excess(
+        position, "the file nests deeper than \(Document.maximumDepth) levels", Document.remedyForDepth)
     }
   }
 
@@ -171,7 +172,7 @@ private struct TreeBuilder {
         continue
       }
       guard key.utf8.count <= Document.maximumKeyByteCount else {
-        throw Problem(position, "this key has more than \(Document.maximumKeyByteCount) bytes", "shorten it")
+        throw Problem.excess(position, "this key has more than \(Document.maximumKeyByteCount) bytes", "shorten it")
       }
       // An empty value has its mark behind the colon or on the next line; what the operator sees is the key.
       if case .empty = child.value.content { child.value.position = position }

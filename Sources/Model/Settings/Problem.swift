@@ -23,11 +23,19 @@ package struct Problem: Error, Equatable, Sendable {
   /// What would be right; printed in brackets.
   package var remedy: String?
   var isUnknownKey = false
+  /// The file is beyond a limit of size. No typing error causes that, so the slow search for one is skipped.
+  private(set) var isExcess = false
 
   package init(_ position: Position, _ message: String, _ remedy: String? = nil) {
     self.position = position
     self.message = Self.hidingWebhooks(message)
     self.remedy = remedy.map(Self.hidingWebhooks)
+  }
+
+  static func excess(_ position: Position, _ message: String, _ remedy: String) -> Problem {
+    var problem = Problem(position, message, remedy)
+    problem.isExcess = true
+    return problem
   }
 
   /// Errors of syntax quote the line or the key, and a webhook's URL is a secret.

@@ -14,7 +14,7 @@ extension Reader {
     let defaults = self.defaults(in: root)
     let merged = defaults?.applied(to: root)
     if merged?.root.textByteCount ?? 0 > Document.maximumTextByteCount {
-      return add(
+      return addExcess(
         root.pairs.first { $0.key == "defaults" }?.keyPosition ?? root.position,
         "the file has more than 4 MiB of text once its listeners and pools have inherited the defaults",
         "move long values from defaults to the entries that need them")

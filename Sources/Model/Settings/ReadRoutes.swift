@@ -21,7 +21,8 @@ extension Reader {
     guard let items = list(field, item: Self.routeShape) else { return [] }
     if items.isEmpty { add(field.position, "\(field.path) is empty", "for instance [\(Self.routeShape)]") }
     guard items.count <= Self.maximumRoutes else {
-      refuseExcess(field, at: field.position, count: items.count, maximum: Self.maximumRoutes)
+      addExcess(
+        field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumRoutes) are supported")
       return []
     }
     var routes: [RouteConfiguration] = []

@@ -52,8 +52,6 @@ struct Keys {
 /// A class, so that the problems gather while readers call each other; lives for one `parse`.
 final class Reader {
   private(set) var problems: [Problem]
-  /// Maps and lists beyond their limits. They stay unread, so the other problems may only follow from them.
-  private(set) var excesses: [Problem] = []
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
   var errorPagePositions: [String: Position] = [:]
@@ -77,9 +75,9 @@ final class Reader {
     problems.append(Problem(position, message, remedy))
   }
 
-  func refuseExcess(_ field: Field, at position: Position, count: Int, maximum: Int) {
-    add(position, "\(field.path) has \(count) entries", "at most \(maximum) are supported")
-    excesses += problems.suffix(1)
+  /// The caller leaves the value unread. Other problems may only follow from that, so they are not reported.
+  func addExcess(_ position: Position, _ message: String, _ remedy: String) {
+    problems.append(Problem.excess(position, message, remedy))
   }
 
   func keepProblems(where isKept: (Problem) -> Bool) { problems = problems.filter(isKept) }
@@ -134,7 +132,8 @@ final class Reader {
       return nil
     }
     guard pairs.count <= maximum else {
-      refuseExcess(field, at: pairs[maximum].keyPosition, count: pairs.count, maximum: maximum)
+      addExcess(
+        pairs[maximum].keyPosition, "\(field.path) has \(pairs.count) entries", "at most \(maximum) are supported")
       return nil
     }
     return pairs.compactMap { pair in

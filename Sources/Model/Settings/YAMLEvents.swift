@@ -90,7 +90,8 @@ final class YAMLEvents {
     let position: Position = Position(parser.pointee.problem_mark)
     let context: String? = parser.pointee.context.map { String(cString: $0) }
     if what.contains("nesting level") {
-      return Problem(position, "the file nests deeper than \(Document.maximumDepth) levels", Document.remedyForDepth)
+      return Problem.excess(
+        position, "the file nests deeper than \(Document.maximumDepth) levels", Document.remedyForDepth)
     }
     var remedy: String?
     if what.contains("cannot start any token") {

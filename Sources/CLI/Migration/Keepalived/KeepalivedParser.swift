@@ -6,12 +6,16 @@ struct KeepalivedParser {
   private static let maximumIncludes = 256
   private static let longestLine = 65_536
 
+  private typealias Line = (offset: Int, element: String)
+
   private let draft: Draft
   private let host: String?
   private var top: [Directive] = []
   private var open: [Directive] = []
   private var definitions: [String: String] = [:]
   private var includeCount = 0
+  /// By path, since a file may be included often.
+  private var included: [String: (byteCount: Int, lines: [Line])] = [:]
 
   init(_ draft: Draft, host: String?) {
     self.draft = draft
@@ -20,16 +24,23 @@ struct KeepalivedParser {
   }
 
   mutating func parse(_ file: Translation.File) throws(TranslationFault) -> [Directive] {
-    try read(file)
+    try read(Self.lines(of: file.text), of: file.path)
     open.last?.note(.incomplete, "This block is not closed, so it ends with the file. Check its braces.")
     return top
   }
 
-  private mutating func read(_ file: Translation.File) throws(TranslationFault) {
-    for (index, written) in file.text.lines.enumerated() {
-      let place = "\(file.path):\(index + 1)"
+  /// Without the comments, unless one shows that the file is a template.
+  private static func lines(of text: String) -> [Line] {
+    text.lines.enumerated().filter { _, line in
+      line.utf8.first { $0 > 32 } != UInt8(ascii: "#") || line.utf8.contains(UInt8(ascii: "{"))
+    }
+  }
+
+  private mutating func read(_ lines: [Line], of path: String) throws(TranslationFault) {
+    for (index, written) in lines {
+      let place = "\(path):\(index + 1)"
       func directive(_ words: [String]) -> Directive {
-        Directive(.keepalived, file: file.path, line: index + 1, words: words)
+        Directive(.keepalived, file: path, line: index + 1, words: words)
       }
       var line = written.trimmed
       if let name = line.fields.first?.after("@") {
@@ -58,7 +69,7 @@ struct KeepalivedParser {
         )
       }
       if tokens.count == 2, tokens[0].hasPrefix("include") {
-        try include(tokens[1].hasPrefix("/") ? tokens[1] : file.path.folder + tokens[1], place)
+        try include(tokens[1].hasPrefix("/") ? tokens[1] : path.folder + tokens[1], place)
       } else {
         try add(tokens, place, directive)
       }
@@ -100,14 +111,17 @@ struct KeepalivedParser {
         throw TranslationFault(
           place, "more than \(Self.maximumIncludes) files are included", "does a file include itself?")
       }
-      guard let text = draft.surroundings.read(path) else {
+      if let known = included[path] {
+        try draft.register(byteCount: known.byteCount, at: place)
+      } else if let text = draft.surroundings.read(path) {
+        try draft.admit(Translation.File(path: path, text: text))
+        included[path] = (text.utf8.count, Self.lines(of: text))
+      } else {
         throw TranslationFault(
           place, "cannot read \(path)",
           "run the import on the host that has this file; an include pattern may contain only one *")
       }
-      let file: Translation.File = Translation.File(path: path, text: text)
-      try draft.admit(file)
-      try read(file)
+      try read(included[path]?.lines ?? [], of: path)
     }
   }
 

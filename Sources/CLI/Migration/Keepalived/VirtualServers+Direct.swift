@@ -7,7 +7,8 @@ extension VirtualServers {
   func addDirect(_ block: Directive, _ binds: [Bind], isUDP: Bool) -> Bool {
     func method(_ lines: [Directive]) -> Directive? { lines.last { $0[0].isOne(of: "lb_kind lvs_method") } }
     let real = block.children.all("real_server").filter { IPAddress($0[1])?.isHost == true }
-    let methods = real.map { (method($0.children) ?? method(block.children))?[1].uppercased() ?? "NAT" }
+    let common: Directive? = method(block.children)
+    let methods = real.map { (method($0.children) ?? common)?[1].uppercased() ?? "NAT" }
     let isRouted = methods.allSatisfy { $0 == "DR" }
     guard isUDP || isRouted, !binds.isEmpty else { return false }
     let ports = binds.map(\.ports.lowerBound).distinct

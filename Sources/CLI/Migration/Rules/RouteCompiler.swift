@@ -6,7 +6,8 @@ final class RouteCompiler {
   /// adds to the first, so that it stops only rules that multiply.
   private static let maximumSteps = 20_000
   private static let stepsPerRule = 64
-  private static let maximumDepth = 64
+  /// Each nested fork doubles the paths, so more would exceed the limit of `RouteTable` anyway.
+  private static let maximumDepth = 16
 
   /// One way through the rules.
   private struct Run {
