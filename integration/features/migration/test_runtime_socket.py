@@ -1,5 +1,6 @@
 """The runtime socket in a cluster and across restarts, `afloat server --wait`, and pools whose check selects one server."""
 
+import csv
 import socket
 from contextlib import closing
 from pathlib import Path
@@ -90,6 +91,31 @@ def test_a_server_starts_in_maintenance_until_it_is_enabled(stage):
     wait_for("up")
     assert second.afloat("server", "app/b2", "maint").returncode == 0
     wait_for("maint")
+
+
+def test_a_command_about_one_server_or_backend_gets_its_rows_of_the_whole(lone):
+    agent = lone(plain()).agent
+    Path(agent.directory, "new").mkdir()
+    file = yaml.safe_load(Path(agent.configuration).read_text())
+    for name, ports in (("main", (1, 2)), ("spare", (3, 4))):
+        servers = {f"s{port}": {"address": f"192.0.2.51:{port}", "weight": port} for port in ports}
+        file["pools"][name] = {"servers": servers, "check": "none"}
+    file["haproxy"] = {"sockets": [{"listen": f"{agent.directory}/new/admin.sock"}],
+                       "names": {"pools": {"main": "shop", "spare": "shop"}, "servers": {"spare/s4": "s1:b"}}}
+    agent.write(yaml.safe_dump(file))
+    assert agent.afloat("reload").returncode == 0
+
+    def rows(words=""):
+        cells = csv.DictReader(send(agent, f"show stat {words}").removeprefix("# ").splitlines())
+        return [[row[name] for name in ("pxname", "svname", "iid", "sid", "weight", "bck", "status", "addr")] for row in cells]
+
+    wait_until(lambda: send(agent, "show info") and sum(bool(row[-1]) for row in rows()) == 5, 10, "all servers' states", every=0.2)
+    shop = [row for row in rows() if row[0] == "shop"]
+    assert [row[1] for row in shop] == ["s1", "s2", "s3", "s1:b", "BACKEND"] and rows("shop -1 -1") == shop
+    assert [rows(f"{shop[0][2]} 4 {number}") for number in (0, 2, 3, 5)] == [[], [shop[1]], [shop[2]], []]
+    assert rows("shop 2 -1") == [shop[4]] and rows("shop 6 1") == [shop[0], shop[4]] and rows("-1 1 -1") == rows()[:1]
+    responses = [send(agent, line).strip() for line in ("get weight shop/s1:b", "get weight shop/s4", "show stat main -1 -1")]
+    assert responses == ["4 (initial 4)", "No such server.", "No such proxy."]
 
 
 def test_the_socket_of_a_running_program_is_left_alone(lone):

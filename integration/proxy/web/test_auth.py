@@ -315,6 +315,29 @@ pools: {app: {servers: {s1: $b1:8080}, check: none}}
         assert get(wire, "/", header)[0].status == 401
 
 
+def test_routes_share_their_password_file_and_the_status_reads_it_only_after_a_change(fresh):
+    # A copy for each route would exceed the limit of all password files.
+    users = "".join(f"user{number}:{{PLAIN}}{'x' * 200}\n" for number in range(2000))
+    (fresh.folder / "users").write_text(users + "a:{PLAIN}b\n")
+    routes = ", ".join(f'{{match: {{path: /{number}}}, auth: {{basic: "file:$dir/users"}}, respond: {{}}}}' for number in range(60))
+    fresh.start(f'listeners: {{web: {{bind: ["*:80"], routes: [{routes}]}}}}')
+
+    def bytes_read():
+        with open(f"/proc/{fresh.agent.pid}/io", encoding="ascii") as file:
+            return int(file.readline().split()[1])
+
+    def statuses():
+        return {get(fresh.connect(80), path, "Authorization: Basic YTpi\r\n")[0].status for path in ("/0", "/59")}
+
+    assert statuses() == {200} and "passwords_outdated" not in str(fresh.agent.query("status"))
+    before = bytes_read()
+    assert all(fresh.agent.query("status") for _ in range(3)) and bytes_read() - before < len(users)
+    (fresh.folder / "users").write_text(users + "a:{PLAIN}c\n")
+    assert "passwords_outdated" in str(fresh.agent.query("status")) and fresh.agent.afloat("reload").returncode == 0
+    with invariant():
+        assert statuses() == {401}
+
+
 def test_an_unusable_file_locks_its_routes_but_lets_the_agent_start(fresh):
     (fresh.folder / "users").write_text("no colon\n")
     fresh.start('listeners: {web: {bind: ["*:80"], routes: [{auth: {basic: "file:$dir/users"}, respond: {}}]}}')
