@@ -1,0 +1,294 @@
+#!/usr/bin/python3
+"""At ten times the usual size, each command and API route takes at most twelve times the CPU time and the memory.
+
+    prove_scale.py [--only REGEX] [--rounds 3]
+
+A cluster of two runs once at each size. A case counts its command and all processes of both members, and its cheapest round counts.
+Input beyond a limit must be refused within a second of CPU time, in an address space of 1 GiB.
+Every command and route must be in scale_cases.py. --only selects cases by their printed names. Exits with 1 after any miss.
+"""
+
+import argparse
+import contextlib
+import ctypes
+import functools
+import http.client
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from cli.scale import scale_cases as cases
+from cli.scale import scale_inputs as inputs
+from lab import Agent, Host, Lan, executables, local_api, pki, sweep, wait_until
+from lab.agent import ROOT, keygen
+from lab.lan import become_root
+
+FACTOR, LARGEST_RATIO = 10, 12
+REFUSAL_SECONDS, CAP = 1, 1 << 30
+# At the large size, a narrow command of HAProxy's socket may cost this share of all statistics.
+NARROW_SHARE = 0.05
+# A child starts with the peak memory of its parent, so a small process starts the command.
+LAUNCHER = """import os, resource, sys
+resource.setrlimit(resource.RLIMIT_AS, (int(sys.argv[1]),) * 2)
+_, status, usage = os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[2], sys.argv[2:]), 0)
+print(f"\\n{os.waitstatus_to_exitcode(status)} {usage.ru_utime + usage.ru_stime} {usage.ru_maxrss << 10}")
+"""
+
+
+class Cost(NamedTuple):
+    seconds: float = 0
+    peak_bytes: int = 0
+
+
+def run(host: Host, words: list[str], directory: str | Path, agent: Agent | None = None) -> tuple[int, str, Cost]:
+    """Runs a command under the cap. Returns its exit status, its output and its own cost."""
+    environment = dict(os.environ, AFLOAT_SOCKET=agent.socket if agent else f"{directory}/absent.sock")
+    done = host.run(sys.executable, "-SIc", LAUNCHER, str(CAP), f"{executables()}/afloat", *words,
+                    cwd=directory, env=environment, timeout=300)
+    output, figures = done.stdout.rstrip("\n").rsplit("\n", 1)
+    status, seconds, peak = figures.split()
+    return int(status), output + done.stderr, Cost(float(seconds), int(peak))
+
+
+def cpu_seconds(pid: int) -> float:
+    clock = ctypes.c_int()
+    assert ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) == 0, f"process {pid} has ended"
+    return time.clock_gettime(clock.value)
+
+
+def peak_bytes(pid: int) -> int:
+    return int(Path(f"/proc/{pid}/status").read_text().split("VmHWM:")[1].split()[0]) << 10
+
+
+class Site:
+    """A running cluster with everything at one size."""
+
+    def __init__(self, lan: Lan, factor: int) -> None:
+        self.factor, self.edition = factor, 0
+        key, apply_key = keygen(), keygen()
+        self.agents = [Agent(node, inputs.configuration(factor), key=key) for node in lan.nodes]
+        self.first = self.agents[0]
+        self.pids: list[int] = []
+        self.imports = Path(lan.client.directory)
+        for name, text in inputs.imports(factor).items():
+            (self.imports / name).write_text(text)
+        inputs.write_named_files([Path(agent.directory) for agent in self.agents], factor)
+        for agent in self.agents:
+            pki.replace(Path(agent.directory, "apply.key"), apply_key.encode(), 0o600)
+
+    def start(self) -> None:
+        for agent in self.agents:
+            agent.start()
+        wait_until(self.is_ready, 120, "holders of all VIPs", every=0.5)
+        self.pids = [pid for agent in self.agents for pid in (agent.pid, agent.balancer, agent.elector)]
+        self.request("POST", "/v1/move", json.dumps({"vip": "v0", "to": "n1"}))
+        # The overrides also make the events, and pools without a usable server.
+        orders = [("/v1/server", {"pool": f"p{10 + pool}", "server": f"s{server}", "state": "maint", "force": True})
+                  for pool in range(inputs.CLOSED_POOLS * self.factor) for server in range(inputs.SMALL_POOL)]
+        orders += [("/v1/switch", {"route": f"r{route}", "pool": "large"}) for route in range(inputs.SWITCHES * self.factor)]
+        for path, order in orders:
+            status, body = self.request("POST", path, json.dumps(order))
+            assert status == 200, body
+        # `config diff` needs two configurations.
+        self.command("EDIT reload --all")
+
+    def is_ready(self) -> bool:
+        for agent in self.agents:
+            assert agent.running(), Path(agent.log).read_text()
+        states = [local_api.get(agent.socket, "status") for agent in self.agents]
+        return all(state and all(vip.get("holder") and len(vip["eligible"]) == 2 for vip in state["vips"]) for state in states)
+
+    def request(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
+        with socket.socket(socket.AF_UNIX) as link:
+            link.settimeout(120)
+            link.connect(self.first.socket)
+            connection = http.client.HTTPConnection("localhost")
+            connection.sock = link
+            # The agent may refuse a long body before it has all of it.
+            with contextlib.suppress(BrokenPipeError):
+                connection.request(method, path, body, {"Content-Type": "application/json"})
+            response = connection.getresponse()
+            return response.status, response.read()
+
+    def measure(self, work: Callable[[], Cost | None]) -> Cost:
+        """Adds the members' cost to that of the work."""
+        for pid in self.pids:
+            Path(f"/proc/{pid}/clear_refs").write_text("5")
+        before = sum(map(cpu_seconds, self.pids))
+        own = work() or Cost()
+        return Cost(own.seconds + sum(map(cpu_seconds, self.pids)) - before, own.peak_bytes + sum(map(peak_bytes, self.pids)))
+
+    def command(self, text: str) -> Cost:
+        if text.startswith("EDIT "):
+            self.edition += 1
+            for agent in self.agents[:1] if "apply" in text else self.agents:
+                agent.write(inputs.configuration(self.factor, self.edition))
+
+        def work() -> Cost:
+            costs = []
+            for line in text.removeprefix("EDIT ").split(";"):
+                words = line.replace("FILE", self.first.configuration).split()
+                status, output, cost = run(self.first.host, words, self.imports, self.first)
+                assert status in cases.EXIT_STATUSES.get(words[0], {0}) and "CLOSED" not in output, f"exit {status}: {output[-600:]}"
+                costs.append(cost)
+            return Cost(sum(cost.seconds for cost in costs), max(cost.peak_bytes for cost in costs))
+
+        # The members' memory would hide that of a command which needs none of them.
+        return work() if text.startswith(("import", "check", "agent")) else self.measure(work)
+
+    def read(self, path: str) -> Cost:
+        def work() -> None:
+            status, body = self.request("GET", path)
+            assert status == 200 or (path, status) == ("/healthz", 503), f"status {status}: {body[:300]!r}"
+
+        return self.measure(work)
+
+    def ask_socket(self, line: str) -> Cost:
+        with contextlib.closing(self.first.host.connect("127.0.0.1", inputs.SOCKET_PORT, timeout=120)) as link:
+            def work() -> None:
+                link.sendall(line.encode() + b"\n")
+                response = link.makefile().read()
+                assert any(sign in response for sign in ("Version:", "(initial", "s6")), response[:300]
+
+            return self.measure(work)
+
+    def refuse_body(self) -> Cost:
+        def work() -> None:
+            assert self.request("POST", "/v1/server", " " * (1 << 20))[0] == 413
+
+        return self.measure(work)
+
+    def refuse_reload(self) -> Cost:
+        def work() -> None:
+            status, body = self.request("POST", "/v1/reload", "{}")
+            assert status != 200 and b"more than 4 MiB" in body, body[:300]
+
+        self.first.write(inputs.excesses()["aliases of a long text"][0]["afloat.yaml"])
+        return self.measure(work)
+
+
+@contextlib.contextmanager
+def running(factor: int) -> Iterator[Site]:
+    with Lan(nodes=2) as lan:
+        site = Site(lan, factor)
+        try:
+            site.start()
+            yield site
+        finally:
+            for agent in site.agents:
+                if agent.running():
+                    agent.stop(120)
+
+
+def unlisted() -> list[str]:
+    """The differences between scale_cases.py and the commands and routes that exist."""
+    def names(command: dict[str, Any], lead: str) -> Iterator[str]:
+        for child in command.get("subcommands", []):
+            yield lead + child["commandName"]
+            yield from names(child, lead + child["commandName"] + " ")
+
+    dump = subprocess.run([f"{executables()}/afloat", "--experimental-dump-help"], capture_output=True, check=True).stdout
+    paths = json.loads(Path(ROOT, "Sources/Agent/API/Static/openapi.json").read_text())["paths"]
+    existing = set(names(json.loads(dump)["command"], ""))
+    existing |= {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods if method != "parameters"}
+    listed = set(cases.COMMANDS) | {"GET " + path.split("?")[0] for path in cases.READ_ROUTES}
+    listed |= {route for route, command in cases.ROUTES_OF_COMMANDS.items() if command in cases.COMMANDS}
+    listed |= {name for excused in cases.EXCUSED.values() for name in excused}
+    return [f"{name} is neither measured nor excused" for name in sorted(existing - listed)] + [
+        f"{name} is listed, but does not exist" for name in sorted(listed - existing)]
+
+
+class Proof:
+    def __init__(self, only: str, rounds: int) -> None:
+        self.only, self.rounds = re.compile(only), rounds
+        self.misses: list[str] = unlisted()
+
+    def attempt(self, name: str, case: Callable[[], Cost], rounds: int) -> Cost | None:
+        try:
+            costs = [case() for _ in range(rounds)]
+        except AssertionError as error:
+            self.misses.append(f"{name}: {error}")
+            return None
+        return Cost(min(cost.seconds for cost in costs), min(cost.peak_bytes for cost in costs))
+
+    def report(self, name: str, figures: str, holds: bool) -> None:
+        print(f"{name:<50} {figures}{'' if holds else '  MISS'}", flush=True)
+        if not holds:
+            self.misses.append(f"{name}: {' '.join(figures.split())}")
+
+    def growth(self) -> None:
+        # Short cases get more rounds, so that one of them falls between the members' periodic work.
+        table: list[tuple[str, Callable[[Site, str], Cost], str, int]] = [(f"GET {path}", Site.read, path, 3) for path in cases.READ_ROUTES]
+        table += [(f"socket: {line}", Site.ask_socket, line, 3) for line in (cases.WHOLE_STATISTICS, *cases.NARROW_STATISTICS)]
+        table += [("afloat " + line.removeprefix("EDIT "), Site.command, line, 1) for lines in cases.COMMANDS.values() for line in lines]
+        table = [row for row in table if self.only.search(row[0])]
+        refusals = {name: case for name, case in (("limit: body of a request", Site.refuse_body), ("limit: reload", Site.refuse_reload))
+                    if self.only.search(name)}
+        if not table and not refusals:
+            return
+        with running(1) as site:
+            usual = [self.attempt(name, functools.partial(case, site, text), self.rounds * times) for name, case, text, times in table]
+            for name, refusal in refusals.items():
+                self.judge_refusal(name, functools.partial(refusal, site))
+        if not table:
+            return
+        large: dict[str, Cost] = {}
+        with running(FACTOR) as site:
+            for (name, case, text, times), small in zip(table, usual, strict=True):
+                if small and (cost := self.attempt(name, functools.partial(case, site, text), self.rounds * times)):
+                    large[text] = cost
+                    slower, larger = cost.seconds / small.seconds, cost.peak_bytes / small.peak_bytes
+                    self.report(name, f"{small.seconds * 1000:8.1f} → {cost.seconds * 1000:8.1f} ms ×{slower:<5.1f}"
+                                f"{small.peak_bytes >> 20:5} → {cost.peak_bytes >> 20:4} MiB ×{larger:.1f}",
+                                max(slower, larger) <= LARGEST_RATIO)
+        for line in cases.NARROW_STATISTICS:
+            if line in large and cases.WHOLE_STATISTICS in large:
+                share = large[line].seconds / large[cases.WHOLE_STATISTICS].seconds
+                self.report(f"socket: {line}", f"{share:8.2%} of all statistics", share <= NARROW_SHARE)
+
+    def judge_refusal(self, name: str, case: Callable[[], Cost]) -> None:
+        if cost := self.attempt(name, case, 1):
+            self.report(name, f"{cost.seconds * 1000:8.1f} ms {cost.peak_bytes >> 20:5} MiB",
+                        cost.seconds <= REFUSAL_SECONDS and cost.peak_bytes <= CAP)
+
+    def limits(self) -> None:
+        def refuse(host: Host, files: dict[str, str], refusal: str) -> Cost:
+            with tempfile.TemporaryDirectory() as directory:
+                for name, text in files.items():
+                    Path(directory, name).write_text(text)
+                first = next(iter(files))
+                status, output, cost = run(host, ["check" if first.endswith(".yaml") else "import", first], directory)
+            assert status in (2, 3) and refusal in output, f"exit {status}: {output[-600:]}"
+            return cost
+
+        with Lan(nodes=1) as lan:
+            for name, (files, refusal) in inputs.excesses().items():
+                if self.only.search(f"limit: {name}"):
+                    self.judge_refusal(f"limit: {name}", functools.partial(refuse, lan.nodes[0], files, refusal))
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", default="")
+    parser.add_argument("--rounds", type=int, default=3)
+    options = parser.parse_args()
+    become_root()
+    sweep()
+    proof = Proof(options.only, options.rounds)
+    proof.limits()
+    proof.growth()
+    for miss in proof.misses:
+        print("miss:", miss)
+    return 1 if proof.misses else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
