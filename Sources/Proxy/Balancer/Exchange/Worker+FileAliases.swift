@@ -10,18 +10,18 @@ extension Worker {
   @inline(never)
   func reconcileAliases(_ request: RouteRequest, _ client: Client, _ place: inout Int) -> Bool {
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    guard routes[..<place].contains(where: \.restrictsAccess), case .files(_, let index) = routes[place].action else {
+    guard routes[place].followsRestriction, case .files(_, let index) = routes[place].action else {
       return true
     }
     var (path, found) = (request.path.text, Int?.none)
-    if path.last == 47 { found = protector(of: path, request, routes, own: place) }
+    if path.last == 47 { found = protector(of: path, request, client, own: place) }
     for coding in Coding.allCases {
       guard let original = request.path.text.without(ending: Text(coding.suffix)) else { continue }
-      (path, found) = (original, protector(of: original, request, routes, own: place))
+      (path, found) = (original, protector(of: original, request, client, own: place))
     }
     // Only for a `static` route does a directory stand for its index.
     if found == nil, let directory = path.without(ending: index), directory.last == 47,
-      let other = protector(of: directory, addsIndex: false, request, routes, own: place), routes[other].servesFiles
+      let other = protector(of: directory, addsIndex: false, request, client, own: place), routes[other].servesFiles
     {
       found = other
     }
@@ -34,15 +34,16 @@ extension Worker {
   func isCopyProtected(_ coding: Coding, _ request: RouteRequest, _ client: Client) -> Bool {
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     let own = Int(client.pointee.exchange.route)
-    return routes[..<own].contains(where: \.restrictsAccess)
-      && protector(of: request.path.text, suffix: Text(coding.suffix), request, routes, own: own) != nil
+    return routes[own].followsRestriction
+      && protector(of: request.path.text, suffix: Text(coding.suffix), request, client, own: own) != nil
   }
 
   /// The earlier route that would ask more of this request if it had that path. Overwrites the scratch memory.
   private func protector(
     of path: Text, addsIndex: Bool = true, suffix: Text = .empty, _ request: RouteRequest,
-    _ routes: UnsafeBufferPointer<RouteRecord>, own: Int
+    _ client: Client, own: Int
   ) -> Int? {
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     guard case .files(_, let index) = routes[own].action else { return nil }
     // A path that overflows is too long to be served.
     var (plain, output) = (request, TextOutput(scratch, capacity: scratchByteCount))
@@ -50,7 +51,8 @@ extension Worker {
     if addsIndex, path.last == 47 { output.append(index) }
     output.append(suffix)
     plain.path.text = output.text
-    for (place, route) in routes[..<own].enumerated() {
+    for place in candidateRoutes(for: plain, client) where place < own {
+      let route = routes[place]
       let verdict = route.match.verdict(on: plain, patternMatcher)
       if !route.protects {
         if verdict == .matches, !route.match.exceptsHiddenField(of: plain, patternMatcher) { return nil }

@@ -21,29 +21,33 @@ extension Worker {
     let hasLayers = listenerLayers(client) != nil
     if hasLayers { (request.certificate, request.peer) = (certificateName(of: client), peer(of: client)) }
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    var place = 0
-    search: while place < routes.count {
-      let route = routes.baseAddress! + place
+    var place = routes.count
+    var candidates = candidateRoutes(for: request, client)
+    if path.hasEncodedSlash { addRoutesAsSent(request, client, to: &candidates) }
+    while let candidate = candidates.next() {
+      let route = routes.baseAddress! + candidate
       switch route.pointee.match.verdict(on: request, patternMatcher) {
       case .differs:
         if route.pointee.guardsByHeader, route.pointee.match.matchesHiddenField(of: request, patternMatcher) {
           refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
           return .taken
         }
-        if path.hasEncodedSlash, protectsAsSent(route, request) {
-          guard path.hasDots || route.pointee.layers?.pointee.groups.isEmpty == false else { break search }
+        guard path.hasEncodedSlash, protectsAsSent(route, request) else { continue }
+        if path.hasDots || route.pointee.layers?.pointee.groups.isEmpty == false {
           refuse(index, client, head, count, status: 400, "the path is ambiguous")
           return .taken
         }
-        place &+= 1
       case .tooHard:
         refuse(index, client, head, count, status: 400, "matching the path against the routes took too long")
         return .taken
       case .matches:
-        guard route.pointee.exceptsByHeader, evadesException(of: place, request, client) else { break search }
+        if route.pointee.exceptsByHeader, evadesException(of: candidate, request, client) {
         refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
         return .taken
+}
       }
+      place = candidate
+      break
     }
     if place < routes.count, routes[place].servesFiles, !reconcileAliases(request, client, &place) {
       refuse(index, client, head, count, status: 400, "the path is ambiguous")
@@ -82,6 +86,19 @@ extension Worker {
       refuse(index, client, head, count, status: 404, "no route of this listener matches this request")
     }
     return .taken
+  }
+
+  /// The places of the routes that may match, in their order.
+  func candidateRoutes(for request: RouteRequest, _ client: Client) -> RouteCandidates {
+    snapshot.listeners[Int(client.pointee.listener)].routeIndex.candidates(for: request)
+  }
+
+  /// Adds the routes for `protectsAsSent`.
+  @inline(never)
+  private func addRoutesAsSent(_ request: RouteRequest, _ client: Client, to candidates: inout RouteCandidates) {
+    var sent = request
+    sent.path = request.path.withEncodedSlashes(of: receiveStart, area: targetArea)
+    snapshot.listeners[Int(client.pointee.listener)].routeIndex.addCandidates(for: sent, to: &candidates)
   }
 
   /// Whether the route's `not` would leave this request to a protection, if Connection did not hide a header.
@@ -131,7 +148,10 @@ extension Worker {
   ) -> Handling {
     let request = routeRequest(head, client, path: path.unresolved(of: receiveStart, area: pathArea))
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    switch routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action {
+    let place = candidateRoutes(for: request, client).first {
+      routes[$0].match.verdict(on: request, patternMatcher) != .differs
+    }
+    switch place.map({ routes[$0].action }) {
     case .respond: break
     case .redirect where request.path.climbs: break
     default: return .declined
@@ -152,8 +172,9 @@ extension Worker {
   mutating func pool(of client: Client, name: String) -> PoolSlot {
     let name = Array(name.utf8)
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
-    for (place, route) in listener.pointee.routes.enumerated()
-    where route.match.holds(source: client.pointee.source, name: name, patternMatcher) {
+    for place in name.withUnsafeBufferPointer({ listener.pointee.routeIndex.candidates(forName: $0) }) {
+      let route = listener.pointee.routes[place]
+      guard route.match.holds(source: client.pointee.source, name: name, patternMatcher) else { continue }
       // A retry needs the other sides of a split.
       if route.layers?.pointee.split != nil { client.pointee.exchange.route = Int32(truncatingIfNeeded: place) }
       return pool(of: route, for: client.pointee.address)

@@ -42,7 +42,7 @@ extension Worker {
     let own: Int = client.pointee.exchange.route < 0 ? routes.count : Int(client.pointee.exchange.route)
     let role: AllowList? = route(of: client)?.pointee.allowList
     if role == .servesOnlyListed { return true }
-    for place in 0..<(role == .servesListed ? routes.count : min(own, routes.count)) {
+    for place in candidatesOfAllReadings(request, client) where role == .servesListed || place < own {
       // Other clients go on to the first later route that takes them.
       if place > own, routes[place].allowList == nil,
         routes[place].match.verdict(on: request, patternMatcher) != .differs
@@ -65,6 +65,22 @@ extension Worker {
       }
     }
     return false
+  }
+
+  private func candidatesOfAllReadings(_ request: RouteRequest, _ client: Client) -> RouteCandidates {
+    var candidates: RouteCandidates = candidateRoutes(for: request, client)
+    guard let listener = listenerLayers(client), !listener.pointee.lenientMatches.isEmpty else { return candidates }
+    let sent: Text = request.path.sent.isEmpty ? Text("/") : request.path.sent.text(of: receiveStart)
+    for reading in PathReading.allCases.prefix(PathReading.isUnusual(sent) ? .max : 1) {
+      guard let path = reading.read(sent, into: targetArea) else {
+        candidates.addAll(listener.pointee.lenientMatches.count)
+        break
+      }
+      var whole: RouteRequest = request
+      whole.path.text = path
+      listener.pointee.lenientIndex.addCandidates(for: whole, to: &candidates)
+    }
+    return candidates
   }
 
   @inline(never)

@@ -67,7 +67,7 @@ extension Worker {
   @inline(never)
   func evadedRoute(_ request: RouteRequest, _ client: Client, among guards: RouteGuard) -> Int? {
     // The balancer's own responses read the path as the routes do.
-    guard let matches = listenerLayers(client)?.pointee.lenientMatches, !matches.isEmpty,
+    guard let listener = listenerLayers(client), case let matches = listener.pointee.lenientMatches, !matches.isEmpty,
       client.pointee.exchange.pool.exists
     else { return nil }
     let (routes, own) = (snapshot.listeners[Int(client.pointee.listener)].routes, Int(client.pointee.exchange.route))
@@ -79,15 +79,17 @@ extension Worker {
       var (whole, stem) = (request, request)
       (whole.path.text, stem.path.text) = (path, PathReading.stem(of: path) ?? .empty)
       var leavesScriptOpen = false
+      // The candidates of a path include those of its stem.
+      let candidates = listener.pointee.lenientIndex.candidates(for: whole)
       // Other open routes would not get this request, so they exempt nothing.
-      for place in routes.indices where place == own || guards.includes(routes[place]) {
+      for place in candidates where place == own || guards.includes(routes[place]) {
         // npm asks for /@scope%2fname, which a route for /@scope is meant to take from a catch-all.
         if reading == .encodedSlashes, place != own, !routes[place].match.looksAtPath { continue }
         if place != own, own >= 0, routes[own].isAsStrict(as: routes[place]) { continue }
         if !leavesScriptOpen, matches[place].verdict(on: whole, patternMatcher) != .differs {
           guard place == own else { return place }
           leavesScriptOpen = ignoresScript(whole, stem) { matches[own].verdict(on: $0, patternMatcher) != .differs }
-          if !leavesScriptOpen || laterRouteOpens(request, whole, stem, client, matches, guards) { break }
+          if !leavesScriptOpen || laterRouteOpens(request, whole, stem, client, candidates, matches, guards) { break }
         }
         guard place != own, !stem.path.text.isEmpty else { continue }
         // Without its slash, `/public/` would escape an exception for `^/public/`.
@@ -108,9 +110,10 @@ extension Worker {
 
   /// Whether the script itself would reach this request's pool by an open route before this place, as a front controller does.
   private func earlierRouteOpens(_ stem: RouteRequest, before place: Int, _ client: Client) -> Bool {
-    for route in snapshot.listeners[Int(client.pointee.listener)].routes[..<place]
-    where route.match.verdict(on: stem, patternMatcher) != .differs {
-      return !route.protects && route.hasPool { $0 == client.pointee.exchange.pool }
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
+    for earlier in candidateRoutes(for: stem, client)
+    where earlier < place && routes[earlier].match.verdict(on: stem, patternMatcher) != .differs {
+      return !routes[earlier].protects && routes[earlier].hasPool { $0 == client.pointee.exchange.pool }
     }
     return false
   }
@@ -118,10 +121,10 @@ extension Worker {
   /// Whether the request would also reach its pool without the routes that ignore its script.
   private func laterRouteOpens(
     _ request: RouteRequest, _ whole: RouteRequest, _ stem: RouteRequest, _ client: Client,
-    _ matches: UnsafeBufferPointer<RouteMatch>, _ guards: RouteGuard
+    _ candidates: RouteCandidates, _ matches: UnsafeBufferPointer<RouteMatch>, _ guards: RouteGuard
   ) -> Bool {
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    for place in routes.indices.dropFirst(Int(client.pointee.exchange.route) + 1) {
+    for place in candidates where place > Int(client.pointee.exchange.route) {
       func holds(_ reading: RouteRequest) -> Bool { matches[place].verdict(on: reading, patternMatcher) != .differs }
       if guards.includes(routes[place]) {
         if holds(whole) || holds(stem) { return false }

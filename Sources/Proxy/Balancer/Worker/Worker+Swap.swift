@@ -151,14 +151,19 @@ extension Worker {
         && old.listeners[$0].routes.baseAddress != snapshot.listeners[$0].routes.baseAddress
     }
     if changed.isEmpty { return }
+    // By listener, for those with a request under way.
+    var places: [Int: [UInt64: Int]] = [:]
     for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
       let route = Int(client.pointee.exchange.route)
       let listener = Int(client.pointee.listener)
       guard changed.contains(listener), route >= 0, route < old.listeners[listener].routes.count else { continue }
       let identity = old.listeners[listener].routes[route].identity
-      let place = snapshot.listeners[listener].routes.firstIndex { $0.identity == identity }
-      client.pointee.exchange.route = Int32(place ?? -1)
+      if places[listener] == nil {
+        let routes = snapshot.listeners[listener].routes
+        places[listener] = Dictionary(routes.indices.map { (routes[$0].identity, $0) }, uniquingKeysWith: min)
+      }
+      client.pointee.exchange.route = Int32(places[listener]?[identity] ?? -1)
     }
   }
 
