@@ -6,22 +6,26 @@
 afloat-balancer and HAProxy in turn, one thread each, before one nginx, on the loopback of a namespace of their own. `idle`:
 so many clients have had one answer each and keep their connection; the growth of the process's resident memory (Pss of
 /proc/PID/smaps_rollup), per connection. `slow`: so many clients have asked for 1 MiB and read nothing (their receive
-buffers are 4 KiB); resident memory of the process once it has stopped growing. What the kernel keeps in socket buffers is not in
-it, and the kernel's limit for those (net.ipv4.tcp_mem) decides how many responses reach the proxy. Each slow client takes two
-descriptors of the proxy, so the limit of open files bounds their number.
+buffers are 4 KiB); resident memory of the process once it has stopped growing. Beside it stands the kernel's memory for the
+process: the buffers of its TCP sockets, and the bytes in its pipes. The kernel's limit (net.ipv4.tcp_mem) may decide how many
+responses reach the proxy. Each slow client takes two descriptors of the proxy, so the limit of open files bounds their number.
 """
 
 import argparse
+import contextlib
+import fcntl
 import json
 import os
+import re
 import resource
 import signal
 import statistics
 import subprocess
 import sys
+import termios
 import time
 
-from lab import Agent, Lan, sweep, wait_until
+from lab import Agent, Host, Lan, sweep, wait_until
 
 BACKEND = """
 daemon off; master_process off; pid {dir}/nginx.pid; error_log {dir}/nginx.err crit;
@@ -86,6 +90,24 @@ def resident(pid):
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("Pss:"))
 
 
+def in_kernel(host: Host, pid: int) -> int:
+    """Bytes in the buffers of a process's TCP sockets, with the kernel's overhead, and in its pipes."""
+    sockets: set[str] = set()
+    pipes: dict[str, int] = {}
+    for entry in os.scandir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            kind, _, inode = os.readlink(entry.path).rstrip("]").partition(":[")
+            if kind == "socket":
+                sockets.add(inode)
+            elif kind == "pipe":
+                pipe = os.open(entry.path, os.O_RDONLY | os.O_NONBLOCK)
+                pipes[inode] = int.from_bytes(fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)), sys.byteorder)
+                os.close(pipe)
+    # Received, reserved ahead, and queued for sending.
+    listed = re.findall(r"ino:(\d+) .*skmem:\(r(\d+),.*?,f(\d+),w(\d+),", host.run("ss", "-HOtnem").stdout)
+    return sum(pipes.values()) + sum(int(count) for inode, *counts in listed if inode in sockets for count in counts)
+
+
 def settled(pid: int) -> int:
     """The resident memory once it has grown by less than 1 MiB in 5 s."""
     last: int = resident(pid)
@@ -122,7 +144,7 @@ class Proxy:
 
 
 def measure(host, name, count, path, reads, most):
-    """Bytes before and while `count` clients are connected."""
+    """Resident bytes before and while `count` clients are connected, and the kernel's bytes meanwhile."""
     proxy = Proxy(host, name, most)
     try:
         before = resident(proxy.pid)
@@ -133,7 +155,7 @@ def measure(host, name, count, path, reads, most):
             if clients.stdout.readline().strip() not in (b"ready", "ready"):
                 raise RuntimeError(f"{name}: the clients failed")
             time.sleep(1)
-            return before, resident(proxy.pid) if reads else settled(proxy.pid)
+            return before, resident(proxy.pid) if reads else settled(proxy.pid), in_kernel(host, proxy.pid)
         finally:
             clients.kill()
             clients.wait(20)
@@ -164,16 +186,20 @@ def main():
         most = max(options.idle, options.slow) + 20
         for round_number in range(options.rounds):
             for name in ("afloat", "haproxy"):
-                before, after = measure(host, name, options.idle, "/", True, most)
+                before, after, kernel = measure(host, name, options.idle, "/", True, most)
                 seen.setdefault(f"idle/{name}", []).append((after - before) / options.idle)
-                before, after = measure(host, name, options.slow, "/files/1m", False, most)
+                seen.setdefault(f"idle-kernel/{name}", []).append(kernel / options.idle)
+                before, after, kernel = measure(host, name, options.slow, "/files/1m", False, most)
                 seen.setdefault(f"slow/{name}", []).append(after)
+                seen.setdefault(f"slow-kernel/{name}", []).append(kernel)
             print(f"round {round_number + 1}: " + ", ".join(f"{key} {values[-1]:,.0f} B" for key, values in seen.items()),
                   flush=True)
     for name in ("afloat", "haproxy"):
-        idle, slow = (statistics.median(seen[f"{kind}/{name}"]) for kind in ("idle", "slow"))
-        print(f"{name:8} {idle:,.0f} bytes per idle connection at {options.idle:,}; "
-              f"{slow / 2**20:.0f} MiB resident with {options.slow:,} clients that do not read")
+        idle, idle_kernel, slow, slow_kernel = (
+            statistics.median(seen[f"{kind}/{name}"]) for kind in ("idle", "idle-kernel", "slow", "slow-kernel"))
+        print(f"{name:8} {idle:,.0f} bytes per idle connection at {options.idle:,}, and {idle_kernel:,.0f} in the kernel; "
+              f"{slow / 2**20:.0f} MiB resident and {slow_kernel / 2**20:.0f} MiB in the kernel "
+              f"with {options.slow:,} clients that do not read")
     if options.json:
         with open(options.json, "w", encoding="utf-8") as file:
             json.dump(seen, file, indent=1)

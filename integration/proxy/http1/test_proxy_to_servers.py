@@ -77,12 +77,10 @@ def test_nginx_is_told_who_asks(site, port):
     # Up at all: its checks came with headers, too.
     wait_until(lambda: " 200 " in client.run(*command, check=False).stdout, 10, "a server that is up")
     lines = client.run(*command, f"http://{node.address}:{port}/").stdout.splitlines()
-    connections = set()
     for line in lines:
-        address, source, destination, connection, status, local = line.split()
+        address, source, destination, _, status, local = line.split()
         assert (address, source, destination, status) == (client.address, local, str(port), "200")
-        connections.add(connection)
-    assert len(lines) == 2 and len(connections) == 2, "a connection to the server belongs to one request"
+    assert len(lines) == 2
 
 
 def test_tcp_starts_with_the_header(site):

@@ -1,5 +1,6 @@
 """Files served by the balancer itself: what is sent, what is not, and what a slow or gone client costs."""
 
+import contextlib
 import os
 import socket
 import subprocess
@@ -24,6 +25,8 @@ CONFIGURATION = """listeners:
         headers: {response: {set: {Cache-Control: max-age=60}}}
       - match: {host: site.example.org}
         static: {root: ROOT, index: start.html}
+      - match: {host: current.example.org}
+        static: {root: CURRENT}
       - match: {host: gone.example.org}
         static: {root: /nonexistent}
       - match: {path_prefix: /gone}
@@ -66,11 +69,13 @@ def site(tmp_path_factory):
     (root / "within.txt").symlink_to("digits")
     (root / "out.txt").symlink_to("../outside.txt")
     (root / "absolute.txt").symlink_to(parent / "outside.txt")
+    (parent / "current").symlink_to("www")
     os.mkfifo(root / "pipe")
     os.utime(root / "digits", (1_700_000_000, 1_700_000_000))
     with Lan(nodes=1, backends=1) as lan:
         servers = [Server(lan.backends[0], plain(b"app\n"))]
-        lone = start_with(lan, servers, CONFIGURATION.replace("ROOT", str(root)).replace("SERVER", servers[0].address))
+        text = CONFIGURATION.replace("ROOT", str(root)).replace("CURRENT", str(parent / "current"))
+        lone = start_with(lan, servers, text.replace("SERVER", servers[0].address))
         lone.root = root
         try:
             yield lone
@@ -79,8 +84,21 @@ def site(tmp_path_factory):
             lone.close()
 
 
+def open_files(site):
+    names = []
+    for entry in os.scandir(f"/proc/{site.agent.balancer}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            names.append(os.readlink(entry.path))
+    return names
+
+
 def descriptors(site):
-    return len(os.listdir(f"/proc/{site.agent.balancer}/fd"))
+    """Without the served files, which stay open for a moment."""
+    return sum(not name.startswith(str(site.root.parent)) for name in open_files(site))
+
+
+def serves_files(site):
+    return any(name.startswith(str(site.root.parent)) for name in open_files(site))
 
 
 def settled(site):
@@ -134,7 +152,7 @@ def test_nothing_else_goes_out(site, target, status):
     if status == 200:
         assert body == b"app\n"  # it left the prefix, so it is no file at all
     # The client's end is noticed a moment later; one connection to the server may stay.
-    wait_until(lambda: descriptors(site) <= before + 1, 5, "no descriptor of a file")
+    wait_until(lambda: descriptors(site) <= before + 1 and not serves_files(site), 5, "no descriptor of a file")
 
 
 def test_another_method_is_refused(site):
@@ -313,17 +331,18 @@ def test_clients_that_do_not_read_cost_a_descriptor_for_their_idle_time_and_no_m
     time.sleep(0.5)
     with open(f"/proc/{site.agent.balancer}/statm", encoding="ascii") as file:
         grown = (int(file.read().split()[1]) - memory) * os.sysconf("SC_PAGESIZE")
-    assert descriptors(site) >= before + 100 and grown < 8 << 20
+    assert descriptors(site) >= before + 50 and str(site.root / "big.bin") in open_files(site) and grown < 8 << 20
     assert ask(site, "/files/digits")[1] == b"0123456789"  # others go on meanwhile
     end = time.monotonic() + 15
     while descriptors(site) > before + 10:
-        assert time.monotonic() < end, "their files are still open"
+        assert time.monotonic() < end, "their connections are still open"
         time.sleep(0.1)
     # A read would wake one of the last few up again.
     time.sleep(1)
     for wire in wires:
         assert len(wire.rest()) < len(BIG)  # reset, not a clean end
         wire.close()
+    wait_until(lambda: not serves_files(site), 10, "their file to be closed")
 
 
 def test_a_file_that_shrinks_on_its_way_aborts_the_client(site):
@@ -339,6 +358,43 @@ def test_a_file_that_shrinks_on_its_way_aborts_the_client(site):
     os.truncate(path, 100)
     assert len(wire.rest()) < len(BIG)
     wire.close()
+
+
+@pytest.mark.parametrize("size", [10, 30_000])
+def test_each_change_of_an_open_file_takes_effect_at_once(site, size):
+    def release(name):
+        (site.root.parent / name / "css").mkdir(parents=True)
+        (site.root.parent / name / "css" / "a").write_bytes(name[0].encode() * size)
+        os.utime(site.root.parent / name / "css" / "a", (1_700_000_000, 1_700_000_000))
+        (site.root.parent / "next").symlink_to(name)
+        (site.root.parent / "next").replace(site.root.parent / "current")
+        return site.root.parent / name / "css" / "a"
+
+    def get():
+        (head, body), (again, same) = (ask(site, "/css/a", host="current.example.org", wire=wire) for _ in range(2))
+        assert head.status == again.status and (head.status != 200 or body == same)
+        return body if head.status == 200 else head.status
+
+    wire = site.dial()
+    release(f"a{size}")
+    assert get() == b"a" * size
+    file = release(f"b{size}")
+    assert get() == b"b" * size
+    file.write_bytes(b"c" * size)
+    assert get() == b"c" * size
+    file.write_bytes(b"d" * (size + 1))
+    assert get() == b"d" * (size + 1)
+    file.chmod(0o600)
+    forbidden = get()
+    file.chmod(0o644)
+    assert get() == b"d" * (size + 1)
+    # The file stays the same, but it has left the root.
+    file.parent.symlink_to(file.parent.rename(site.root.parent / f"outside{size}"))
+    outside = get()
+    with invariant():
+        assert (forbidden, outside) == (403, 404)
+    wire.close()
+    wait_until(lambda: not serves_files(site), 10, "the files to be closed")
 
 
 def test_a_file_that_is_not_in_memory_comes_from_the_disk(site):

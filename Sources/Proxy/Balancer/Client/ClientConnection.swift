@@ -2,12 +2,13 @@
 
 internal import HTTP1
 internal import HTTP2
+internal import Kernel
 internal import Primitives
 
 /// A file or a last good copy on its way to a client.
 struct SentFile {
-  /// -1: none, or the copy of the exchange's layers.
-  var descriptor: Int32 = -1
+  /// Without a descriptor: none, or the copy of the exchange's layers.
+  var source = OpenFile()
   /// How often the kernel was asked for what comes next and did not have it in memory yet.
   var lookCount: UInt8 = 0
   /// The connection's deadline is for the next look.
@@ -25,6 +26,8 @@ struct ClientConnection: SlabItem {
   var upstream = UpstreamIndex.nobody
   /// The same, of the connection that the client has signed in on, while no request is on it; `nobody`: there is none.
   var pinned = UpstreamIndex.nobody
+  /// The first of the idle connections that began with this connection's PROXY header: Worker+Kept.swift.
+  var kept = UpstreamIndex.nobody
   /// Of a stream: its connection, which outlives it.
   var carrier = ClientIndex.nobody
   /// The first of the connections of HTTP/2 to servers that carry this client's requests now.
@@ -63,6 +66,7 @@ struct ClientConnection: SlabItem {
   /// Of a carrier: only our GOAWAY can still be on its way, so a client that has vanished holds nothing up.
   var hasAllAnswers = false
   var hasForwardingText = false
+  var keptCount: UInt8 = 0
   /// Whether it counts in the table of connections per source.
   var isCountedBySource = false
   var waitingPlace = WaitingPlace.nowhere

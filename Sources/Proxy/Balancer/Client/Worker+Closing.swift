@@ -87,6 +87,7 @@ extension Worker {
     if client.pointee.carrier.exists { return finishStream(index, client) }
     buffers.give(&client.pointee.stream.input)
     if client.pointee.pinned.exists { dropPinned(client) }
+    if client.pointee.kept.exists { dropKept(client) }
     client.pointee.isHurried = stopDeadline != nil || client.pointee.isLeaving
     if client.pointee.isLeaving { stopWaitingForLeaving(client) }
     changePhase(of: client, by: .lingeringBegan)
@@ -199,6 +200,7 @@ extension Worker {
     if client.pointee.pinned.exists { dropPinned(client) }
     let server = client.pointee.upstream
     if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: abortively) }
+    if client.pointee.kept.exists { dropKept(client) }
     endExchange(client)
     closeFile(client)
     client.pointee.stream.close(&buffers, abortively: abortively)

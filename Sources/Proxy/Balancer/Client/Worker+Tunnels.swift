@@ -243,6 +243,7 @@ extension Worker {
         count &+= received
         if !receiver.write(receiveStart, received, &buffers) { return .receiverFailed }
         sender.growWindow(readCount: received, largest: Self.largestWindow)
+        sender.keepPace(with: receiver)
         if !receiver.output.isEmpty { return .waits }
       case .blocked: return .drained
       case .ended: break

@@ -116,7 +116,7 @@ struct ServerRecord {
   var servedBy = UnsafeBufferPointer<Text>(start: nil, count: 0)
   var name = Text.empty
   var tls: Unmanaged<SecureServer>?
-  /// Its idle connections may serve other requests.
+  /// Its idle connections may serve other requests; with `proxyHeader`, only those of the same client.
   var isReused = true
   /// It stands in front of the value of a cookie that the server sets.
   var cookieTag: UInt64?

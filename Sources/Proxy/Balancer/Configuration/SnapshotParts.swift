@@ -108,7 +108,7 @@ final class PoolPart {
         source.servedByHeaders.map { memory.text("\($0): \(source.node)/\(server.name)\r\n") }),
       name: memory.text(server.name),
       tls: source.pool.tls(of: server).map { memory.object(SecureServer($0, speaksHTTP2: speaksHTTP2)) },
-      isReused: server.proxyHeader == nil && source.pool.reuse == .safe && source.pool.portOffset == nil,
+      isReused: source.pool.reuse == .safe && source.pool.portOffset == nil,
       cookieTag: isSetByServer ? tag : nil, speaksHTTP2: speaksHTTP2)
   }
 }

@@ -2,7 +2,7 @@
 // of the folder that the kernel would not refuse as well; names that start with a dot are not served, but for .well-known.
 //
 // The disk: a small file that is in memory goes out with its head. Others are sent by the kernel, a part at a time, as the
-// client takes them. Before each part the worker looks whether its end is in memory; if not, it asks the kernel to read
+// client takes them. Before each part the worker asks `OpenFiles` whether it is in memory; if not, it asks the kernel to read
 // ahead, goes on with its other connections and looks again a tick later. Only a disk that does not deliver in
 // `largestLookCount` ticks is waited for, and then for no more than one part.
 
@@ -25,7 +25,11 @@ extension Worker {
   private static let largestPathByteCount = 4096
   /// Files up to this go out with their head.
   private static let smallFileByteCount: Int64 = 16 * 1024
+  /// The same with TLS, where every byte is copied anyway.
+  private static let smallSecureFileByteCount: Int64 = 64 * 1024
   private static let partByteCount: Int64 = 128 * 1024
+  /// For sendfile(2), of bytes that are known to be in memory.
+  private static let largestPartByteCount: Int64 = 1024 * 1024
   private static let largestLookCount: UInt8 = 30
 
   /// Answers a request for a file.
@@ -48,8 +52,8 @@ extension Worker {
       answerFile(index, client, status: 503, "this node has reached its limit of concurrent file transfers")
       return
     }
-    let raw = ServedFile.open(folder.root.baseAddress!, relative.baseAddress!)
-    if raw < 0 {
+    let (opened, kind) = openFiles.open(folder.root, relative)
+    if case let raw = opened.descriptor, raw < 0 {
       if StreamSocket.isOutOfDescriptors(raw) {
         answerFile(index, client, status: 503, "this node has too many files open")
       } else if ServedFile.isForbidden(raw) {
@@ -59,22 +63,22 @@ extension Worker {
       }
       return
     }
-    switch ServedFile.kind(raw) {
+    switch kind {
     case .file(let byteCount, let second, let nanosecond):
       let original = FileVersion(
         byteCount: byteCount, modifiedSecond: second, modifiedNanosecond: nanosecond, now: Clock.unixNanoseconds)
-      let (file, version) =
-        openPrecompressed(client, request, root: folder.root, path: relative, original) ?? (raw, original)
-      if file != raw { StreamSocket.close(raw) }
+      let precompressed = openPrecompressed(client, request, root: folder.root, path: relative, original)
+      if precompressed != nil { openFiles.close(opened) }
+      let (file, version) = precompressed ?? (opened, original)
       let answer = FileAnswer.decide(head, of: receiveStart, version)
       serve(
         index, client, file, version, answer, MediaTypes.type(of: relative),
         lines: route(of: client)?.pointee.response.lines ?? .empty, ending: .answeredHere)
     case .folder:
-      StreamSocket.close(raw)
+      openFiles.close(opened)
       redirectToFolder(index, client, head, path)
     case .other:
-      StreamSocket.close(raw)
+      openFiles.close(opened)
       answerFile(index, client, status: 404, "there is no such file")
     }
   }
@@ -131,10 +135,10 @@ extension Worker {
 
   // MARK: Sending
 
-  /// `raw` is a file of that version, which is owned here; `lines` go into the head, `ending` is its end if all goes well. The
+  /// `source` is a file of that version, which is closed here; `lines` go into the head, `ending` is its end if all goes well. The
   /// request's body has been taken.
   mutating func serve(
-    _ index: ClientIndex, _ client: Client, _ raw: Int32, _ version: FileVersion, _ answer: FileAnswer,
+    _ index: ClientIndex, _ client: Client, _ source: OpenFile, _ version: FileVersion, _ answer: FileAnswer,
     _ type: StaticString, lines: Text, ending: Ending
   ) {
     var range: Range<Int64> = 0..<0
@@ -148,15 +152,16 @@ extension Worker {
     let length = range.upperBound - range.lowerBound
     let isHead = client.pointee.exchange.method.isHead
     let layers = ending == .sorrySite ? nil : client.pointee.exchange.layers
-    if length == 0 || isHead || length <= Self.smallFileByteCount, layers == nil || compressionRule(client) == nil {
+    let smallByteCount = client.pointee.stream.tls == nil ? Self.smallFileByteCount : Self.smallSecureFileByteCount
+    if length == 0 || isHead || length <= smallByteCount, layers == nil || compressionRule(client) == nil {
       var body = Text.empty
       if length > 0 && !isHead {
         let area = pathArea
-        let read = ServedFile.readCached(raw, area, Int(length), at: range.lowerBound)
+        let read = ServedFile.readCached(source.descriptor, area, Int(length), at: range.lowerBound)
         if read == Int(length) { body = Text(start: area, count: read) }
       }
       if body.count == Int(length) || isHead {
-        StreamSocket.close(raw)
+        openFiles.close(source)
         client.pointee.exchange.notes.ending = ending
         sendPrepared(index, client, fields, lines: lines, body: body)
         return
@@ -176,7 +181,7 @@ extension Worker {
     written = addHSTS(client, toOwnAnswer: written)
     openFileCount += 1
     let file: SentFile = SentFile(
-      descriptor: raw, offset: range.lowerBound, end: isHead ? range.lowerBound : range.upperBound, ending: ending)
+      source: source, offset: range.lowerBound, end: isHead ? range.lowerBound : range.upperBound, ending: ending)
     beginFile(index, client, file, headByteCount: written)
   }
 
@@ -188,7 +193,7 @@ extension Worker {
     client.pointee.exchange.headIsSent = true
     _ = noteOwnAnswer(client, written)
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
-    if !client.pointee.stream.write(scratch, written, &buffers) {
+    if !client.pointee.stream.writeHead(scratch, written, bodyFollows: file.offset < file.end, &buffers) {
       clientIsGone(index, client)
       return
     }
@@ -203,16 +208,21 @@ extension Worker {
     var turn = 0
     while client.pointee.file.offset < client.pointee.file.end {
       let offset = client.pointee.file.offset
-      let part = min(Self.partByteCount, client.pointee.file.end - offset)
+      var part = min(Self.partByteCount, client.pointee.file.end - offset)
       turn &+= Self.bodyShare
       if turn > Self.largestTurn {
         goOnLater(index, client)
         return
       }
       let copy: Unmanaged<Copy>? = client.pointee.exchange.layers?.pointee.cache.copy
-      if copy == nil && isOnDisk(index, client, offset, part) { return }
+      if copy == nil {
+        guard let end = readableEnd(index, client, covering: offset..<offset + part) else { return }
+        if client.pointee.stream.isPlainSocket {
+          part = min(min(end, client.pointee.file.end) - offset, Self.largestPartByteCount)
+        }
+      }
       let sent: Int
-      let file = client.pointee.file.descriptor
+      let file = client.pointee.file.source.descriptor
       let isCompressed = client.pointee.exchange.layers?.pointee.encoder != nil
       let outcome: ReadOutcome =
         if let copy { sendCopyPart(client, copy) } else if isCompressed { sendCompressedPart(client) } else {
@@ -240,20 +250,22 @@ extension Worker {
     finishFile(index, client)
   }
 
-  /// Whether the next part has to come from the disk first: then it is on its way, and looked for again soon. A file whose
-  /// disk was given up once is not looked for again: each of its parts is waited for.
-  private mutating func isOnDisk(_ index: ClientIndex, _ client: Client, _ offset: Int64, _ part: Int64) -> Bool {
-    if client.pointee.file.lookCount >= Self.largestLookCount { return false }
-    let raw = client.pointee.file.descriptor
-    guard ServedFile.isOnDisk(raw, at: offset) || ServedFile.isOnDisk(raw, at: offset + part - 1) else {
+  /// The end of the bytes that may be sent now. Nil if the part has to come from the disk first: then it is on its way, and
+  /// looked for again soon. A file whose disk was given up once is not looked for again: each of its parts is waited for.
+  private mutating func readableEnd(_ index: ClientIndex, _ client: Client, covering part: Range<Int64>) -> Int64? {
+    if client.pointee.file.lookCount >= Self.largestLookCount { return part.upperBound }
+    let source = client.pointee.file.source
+    if let end = openFiles.residentEnd(of: source, covering: part) {
       client.pointee.file.lookCount = 0
-      return false
+      return end
     }
-    if client.pointee.file.lookCount == 0 { ServedFile.readAhead(raw, at: offset, 2 * Int(Self.partByteCount)) }
+    if client.pointee.file.lookCount == 0 {
+      ServedFile.readAhead(source.descriptor, at: part.lowerBound, 2 * Int(Self.partByteCount))
+    }
     client.pointee.file.lookCount += 1
     client.pointee.file.waitsForDisk = true
     timers.set(index, tick &+ 1)
-    return true
+    return nil
   }
 
   /// The deadline was the disk's; it is the client's again.
@@ -290,8 +302,8 @@ extension Worker {
   }
 
   mutating func closeFile(_ client: Client) {
-    if client.pointee.file.descriptor < 0 { return }
-    StreamSocket.close(client.pointee.file.descriptor)
+    if client.pointee.file.source.descriptor < 0 { return }
+    openFiles.close(client.pointee.file.source)
     client.pointee.file = SentFile()
     openFileCount -= 1
   }

@@ -414,6 +414,7 @@ extension Worker {
     }
     if !upstream.pointee.stream.write(bytes, count, &buffers) { return serverRefusesBody(index, client, server) }
     client.pointee.stream.growWindow(readCount: count, largest: Self.largestWindow)
+    client.pointee.stream.keepPace(with: upstream.pointee.stream)
     if client.pointee.phase == .waiting {
       upstream.pointee.stream.noteUndelivered()
       awaitAnswer(index, client)

@@ -323,6 +323,7 @@ extension Worker {
   /// Whoever is slow now has the time-out.
   @inline(never)
   mutating func bodyGoesOn(_ place: ClientIndex, _ client: Client, outputWaits: Bool) {
+    upstreams[client.pointee.upstream].pointee.stream.keepPace(with: client.pointee.stream)
     if outputWaits {
       watch(place, client)
       if !client.pointee.isOpen { return }

@@ -42,9 +42,9 @@ extension Worker {
         return .taken
       case .matches:
         if route.pointee.exceptsByHeader, evadesException(of: candidate, request, client) {
-        refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
-        return .taken
-}
+          refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
+          return .taken
+        }
       }
       place = candidate
       break

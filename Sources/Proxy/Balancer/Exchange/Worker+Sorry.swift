@@ -89,31 +89,30 @@ extension Worker {
   ) -> Handling {
     guard let path = TargetPath.read(head, of: bytes, area: pathArea), path.text.last != 47,
       let relative = filePath(path, rewrite, folder), !relative.elementsEqual(folder.index),
-      let (raw, version) = openSorry(folder, relative)
+      let (file, version) = openSorry(folder, relative)
     else { return .declined }
     let answer = FileAnswer.decide(head, of: bytes, version)
-    serve(index, client, raw, version, answer, MediaTypes.type(of: relative), lines: lines, ending: .sorrySite)
+    serve(index, client, file, version, answer, MediaTypes.type(of: relative), lines: lines, ending: .sorrySite)
     return .taken
   }
 
   private mutating func sorryPage(_ index: ClientIndex, _ client: Client, _ folder: FileRoot, _ lines: Text) -> Handling
   {
-    guard let (raw, version) = openSorry(folder, folder.index) else { return .declined }
+    guard let (file, version) = openSorry(folder, folder.index) else { return .declined }
     let type = MediaTypes.type(of: folder.index)
-    serve(index, client, raw, version, .unavailable, type, lines: lines, ending: .sorrySite)
+    serve(index, client, file, version, .unavailable, type, lines: lines, ending: .sorrySite)
     return .taken
   }
 
-  private func openSorry(_ folder: FileRoot, _ path: Text) -> (descriptor: Int32, version: FileVersion)? {
+  private func openSorry(_ folder: FileRoot, _ path: Text) -> (file: OpenFile, version: FileVersion)? {
     if openFileCount >= Self.largestOpenFileCount { return nil }
-    let raw = ServedFile.open(folder.root.baseAddress!, path.baseAddress!)
-    if raw < 0 { return nil }
-    if case .file(let byteCount, let second, let nanosecond) = ServedFile.kind(raw) {
+    let (file, kind) = openFiles.open(folder.root, path)
+    if case .file(let byteCount, let second, let nanosecond) = kind {
       let version = FileVersion(
         byteCount: byteCount, modifiedSecond: second, modifiedNanosecond: nanosecond, now: Clock.unixNanoseconds)
-      return (raw, version)
+      return (file, version)
     }
-    StreamSocket.close(raw)
+    openFiles.close(file)
     return nil
   }
 }

@@ -131,7 +131,7 @@ extension Worker {
   mutating func sendCompressedPart(_ client: Client) -> ReadOutcome {
     let file = client.pointee.file
     let wanted = min(Int(file.end - file.offset), room(upTo: Int(Self.compressedPartByteCount)))
-    let count = ServedFile.read(file.descriptor, scratch, wanted, at: file.offset)
+    let count = ServedFile.read(file.source.descriptor, scratch, wanted, at: file.offset)
     if count <= 0 { return count == 0 ? .ended : .failed }
     return sendCompressed(client, Text(start: scratch, count: count), isLast: file.offset + Int64(count) == file.end)
       ? .bytes(count) : .failed
@@ -139,7 +139,7 @@ extension Worker {
 
   /// Opens `PATH.zst`, `PATH.br` or `PATH.gz` in place of a file. The path lies in the target area.
   func openPrecompressed(_ client: Client, _ request: RouteRequest, root: Text, path: Text, _ original: FileVersion)
-    -> (Int32, FileVersion)?
+    -> (OpenFile, FileVersion)?
   {
     guard let layers = client.pointee.exchange.layers, let rule = compressionRule(client) else { return nil }
     var accepted = layers.pointee.accepted
@@ -148,19 +148,19 @@ extension Worker {
       // A StaticString ends with a zero.
       UnsafeMutablePointer(mutating: path.baseAddress! + path.count)
         .update(from: coding.suffix.utf8Start, count: coding.suffix.utf8CodeUnitCount + 1)
-      let raw = ServedFile.open(root.baseAddress!, path.baseAddress!)
-      if raw < 0 { continue }
-      if case .file(let byteCount, let second, let nanosecond) = ServedFile.kind(raw), byteCount > 0,
+      let (file, kind) = openFiles.open(
+        root, Text(start: path.baseAddress, count: path.count + coding.suffix.utf8CodeUnitCount))
+      if case .file(let byteCount, let second, let nanosecond) = kind, byteCount > 0,
         second >= original.modifiedSecond &- Self.largestCopyLag, !isCopyProtected(coding, request, client)
       {
         layers.pointee.fileCoding = coding
         return (
-          raw,
+          file,
           FileVersion(
             byteCount: byteCount, modifiedSecond: second, modifiedNanosecond: nanosecond, now: Clock.unixNanoseconds)
         )
       }
-      StreamSocket.close(raw)
+      openFiles.close(file)
     }
     return nil
   }

@@ -31,7 +31,7 @@ extension Worker {
     client.pointee.session = HTTP2Session(.server, terms, owner: EventToken(index, client).rawValue, hub)
     changePhase(of: client, by: .http2Began)
     client.pointee.idleSince = tick
-    StreamSocket.limitUnsent(client.pointee.stream.descriptor, to: Self.largestUnsentByteCount)
+    client.pointee.stream.unsent.ceiling = Self.largestUnsentByteCount
     prepareForwarding(index, client)
     timers.set(index, tick &+ min(listener.pointee.requestHead, listener.pointee.idle))
     goOnLater(index, client)

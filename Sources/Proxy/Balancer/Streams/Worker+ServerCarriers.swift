@@ -1,5 +1,6 @@
 // Connections of HTTP/2 to servers. A carrier serves the streams of one client's connection at a time, so a slow or hostile client
-// harms nobody else. Without streams it joins the idle connections, where any client may take it.
+// harms nobody else. Without streams it joins the idle connections, where any client may take it, unless it began
+// with a PROXY header.
 
 internal import HTTP1
 internal import HTTP2
@@ -58,7 +59,11 @@ extension Worker {
       }
       index = upstreams[index].pointee.nextIdle
     }
-    if mayReuse { index = name == nil ? idleHeads[server] : findIdle(server, named: name) }
+    if mayReuse && snapshot.servers[server].proxyHeader != nil {
+      index = findKept(server, named: name, for: owner)
+    } else if mayReuse {
+      index = name == nil ? idleHeads[server] : findIdle(server, named: name)
+    }
     if index.exists {
       unlinkIdle(index, upstreams[index])
       changePhase(of: upstreams[index], by: .http2Resumed)
@@ -134,7 +139,9 @@ extension Worker {
     let carrier = upstreams[index]
     guard session.hasSettings, session.hasRoom, !carrier.pointee.isOutdated, stopDeadline == nil, isPooled(carrier)
     else { return closeServer(index, carrier, abortively: false) }
+    let owner = carrier.pointee.client
     unlinkCarrier(index, carrier)
+    if snapshot.servers[carrier.pointee.server].proxyHeader != nil { return keep(index, carrier, for: owner) }
     pushIdle(index, carrier)
   }
 

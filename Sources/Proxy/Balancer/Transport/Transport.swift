@@ -49,6 +49,9 @@ struct Transport {
   var hasShutDown = false
   /// Bytes that the kernel had still to bring to the peer when that was last noted.
   var undelivered: Int32 = 0
+  var unsent = UnsentLimit()
+  /// The largest window that the peer is offered; 0: the kernel decides. See Transport+Pacing.swift.
+  var receiveLimit: Int32 = 0
   /// In the worker's list of streams to go on with after the batch.
   var isDeferred = false
   /// Read, but not yet taken by the layer above.
@@ -103,6 +106,7 @@ struct Transport {
       return .bytes(count)
     }
     mayRead = false
+    if receiveLimit != 0 { limitReceiving(to: 0) }
     if count == 0 && !isBrokenOff {
       peerClosed = true
       hasEnded = true
@@ -118,6 +122,15 @@ struct Transport {
     return send(bytes, count, &pool)
   }
 
+  /// As `write`. With `bodyFollows`, a plain socket sends the head in one packet with the next bytes.
+  mutating func writeHead(_ bytes: UnsafePointer<UInt8>, _ count: Int, bodyFollows: Bool, _ pool: inout BufferPool)
+    -> Bool
+  {
+    guard bodyFollows, isPlainSocket, output.isEmpty else { return write(bytes, count, &pool) }
+    let sent = StreamSocket.sendStart(descriptor, bytes, count)
+    return sent == count || keepRest(sent, bytes, count, &pool)
+  }
+
   /// For bytes that the caller keeps: returns how many were taken, or nil when the connection is broken.
   @inline(__always)  // one per request
   mutating func offer(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Int? {
@@ -126,16 +139,22 @@ struct Transport {
     return isBroken(sent) ? nil : max(0, sent)
   }
 
-  /// Sends a part of a file; `ended` means the file's end. `area` is scratch memory of `count` bytes.
+  /// Sends a part of a file; `ended` means the file's end. Unless the socket is plain, `area` is scratch memory of `count` bytes.
   mutating func sendFile(
     _ file: Int32, at offset: Int64, _ count: Int, area: UnsafeMutablePointer<UInt8>, _ pool: inout BufferPool
   ) -> ReadOutcome {
     if !output.isEmpty { return .blocked }
-    let moved =
-      isPlainSocket
-      ? ServedFile.send(file, at: offset, count, to: descriptor) : ServedFile.read(file, area, count, at: offset)
+    let moved = isPlainSocket ? send(file: file, at: offset, count) : ServedFile.read(file, area, count, at: offset)
     if moved <= 0 { return moved == 0 ? .ended : moved == StreamSocket.wouldBlock ? .blocked : .failed }
     return isPlainSocket || write(area, moved, &pool) ? .bytes(moved) : .failed
+  }
+
+  private mutating func send(file: Int32, at offset: Int64, _ count: Int) -> Int {
+    willSend(count)
+    let sent = ServedFile.send(file, at: offset, count, to: descriptor)
+    willSend(max(0, sent) - count)
+    if sent == StreamSocket.wouldBlock { noteFull() }
+    return sent
   }
 
   /// The result is that of send(2).
@@ -145,11 +164,12 @@ struct Transport {
     return StreamSocket.send(descriptor, bytes, count)
   }
 
-  private var isPlainSocket: Bool { tls == nil && http2 == nil }
+  var isPlainSocket: Bool { tls == nil && http2 == nil }
 
   /// As `write`, of the socket's own bytes.
   @inline(__always)
   mutating func send(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Bool {
+    willSend(count)
     if !output.isEmpty {
       pool.append(bytes, count, to: &output)
       return true
@@ -164,6 +184,7 @@ struct Transport {
     _ sent: Int, _ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool
   ) -> Bool {
     if isBroken(sent) { return false }
+    noteFull()
     noteUndelivered()
     let taken = max(0, sent)
     pool.append(bytes + taken, count - taken, to: &output)

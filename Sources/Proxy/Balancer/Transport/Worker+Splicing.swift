@@ -20,12 +20,14 @@ extension Worker {
     switch pipe.move(from: sender.descriptor, to: receiver.descriptor, limit: limit, rest: receiveStart) {
     case .moved(let taken, let left):
       sender.noteSpliced(taken, largest: Self.largestWindow)
+      receiver.willSend(taken - left)
       // Asked once more, the kernel is sure to tell when the receiver takes more.
       if left > 0 && !receiver.write(receiveStart, left, &buffers) {
         // A splice that has moved a part keeps the reset to itself that stopped it, and what comes then is EPIPE.
         receiver.isBrokenOff = true
         return .receiverFailed(taken: taken)
       }
+      sender.keepPace(with: receiver)
       return .bytes(taken)
     case .nothing: return .nothing
     case .senderFailed:

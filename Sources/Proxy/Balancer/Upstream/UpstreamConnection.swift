@@ -30,6 +30,9 @@ struct UpstreamConnection: SlabItem {
   var previousIdle = UpstreamIndex.nobody
   /// Of a carrier in use: the next in its client's `upstreamCarriers`.
   var nextIdle = UpstreamIndex.nobody
+  /// Of an idle connection that only one client may use: that client's connection, and the next in its `kept`.
+  var keptFor = ClientIndex.nobody
+  var nextKept = UpstreamIndex.nobody
   var bodyRemaining: Int64 = 0
   var chunkedBody = ChunkedBody()
   var stream = Transport()

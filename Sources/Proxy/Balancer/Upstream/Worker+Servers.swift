@@ -52,7 +52,9 @@ extension Worker {
       return connectStream(index, client, to: server, mayReuse: reuse != .none)
     }
     let takesIdle = !found.exists && reuse != .none && snapshot.servers[server].isReused
-    if takesIdle && followsHost(server) {
+    if takesIdle && snapshot.servers[server].proxyHeader != nil {
+      found = takeKept(index, client, to: server, reuse)
+    } else if takesIdle && followsHost(server) {
       found = takeNamedIdle(server, for: client, reuse)
     } else if takesIdle {
       let next = idleHeads[server]
@@ -231,7 +233,9 @@ extension Worker {
     clients[client].pointee.upstream = .nobody
     upstream.pointee.client = .nobody
     // Before it is given back: who gets its place then finds the connection, or does not count it.
-    if reuse {
+    if reuse && snapshot.servers[server].proxyHeader != nil {
+      keep(index, upstream, for: connection(of: client))
+    } else if reuse {
       keep(index, upstream)
     } else {
       closeServer(index, upstream, abortively: abortively)
@@ -296,6 +300,7 @@ extension Worker {
       idleHeads[upstream.pointee.server] = next
     }
     if next.exists { upstreams[next].pointee.previousIdle = previous }
+    if upstream.pointee.keptFor.exists { unlinkKept(index, upstream) }
     counters.servers[upstream.pointee.server].idle.decrease()
     changePhase(of: upstream, by: .leftPool)
     timers.cancel(serverTimer(index))
@@ -341,6 +346,7 @@ extension Worker {
   @inline(never)
   mutating func closeAllIdleServers() {
     for server in snapshot.servers.slots { closeIdleServers(server) }
+    openFiles.closeUnused()
   }
 
   /// What the checks or an operator say of a server. Connections that are busy go on; waiting ones keep no stale server.

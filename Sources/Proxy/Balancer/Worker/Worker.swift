@@ -130,6 +130,7 @@ struct Worker: ~Copyable {
   let patternMatcher = PatternMatcher()
   /// Files that are being sent.
   var openFileCount = 0
+  let openFiles = OpenFiles()
   var date = DateLine()
   var random: SeededRandom
 
@@ -272,6 +273,7 @@ struct Worker: ~Copyable {
     if tick >= memoryWatch.nextSample {
       watchMemory()
       shedSlowBodies()
+      openFiles.sweep()
     }
     if !broken.isEmpty { resetBroken() }
   }
