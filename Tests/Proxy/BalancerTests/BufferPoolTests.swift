@@ -84,7 +84,8 @@ struct SlabTests {
   @Test func `a slab grows without moving its places`() {
     var slab = Slab(capacity: 100_000, usableCount: 1, blank: Item())
     defer { slab.deallocate() }
-    let first = slab[slab.take()]
+    let index = slab.take()
+    let first = slab[index]
     first.pointee.value = 9
     let (beyond, hasGrown) = (slab.take(), slab.grow(to: 5_000))
     let taken = (0..<6_000).count { _ in slab.take().exists }
