@@ -37,6 +37,7 @@ package struct TLSSession {
     var clientCommonName: UnsafeMutableBufferPointer<UInt8>?
     /// Towards a server: the keeper of its tickets.
     var server: SecureServer?
+    var speaksFirst = false
   }
 
   let state: UnsafeMutablePointer<State>
@@ -98,6 +99,18 @@ package struct TLSSession {
     var (name, count): (UnsafePointer<UInt8>?, UInt32) = (nil, 0)
     SSL_get0_alpn_selected(ssl, &name, &count)
     return count == 2
+  }
+
+  /// Towards a server: the owner writes as soon as the handshake is complete.
+  package var speaksFirst: Bool {
+    get { state.pointee.speaksFirst }
+    nonmutating set { state.pointee.speaksFirst = newValue }
+  }
+
+  /// Whether the last flight of the handshake may wait for our first content. A client that has sent content no longer waits
+  /// for that flight, and HTTP/2 begins with our settings.
+  package func sendsContentNext(hasReceivedContent: Bool) -> Bool {
+    isEstablished && (SSL_is_server(ssl) == 1 ? hasReceivedContent || speaksHTTP2 : speaksFirst)
   }
 
   /// Whether our certificate on this connection is valid for the host.

@@ -21,14 +21,28 @@ struct ByteQueue {
   @inline(__always)  // fifteen times for a small request
   mutating func append(_ bytes: Text, _ hub: HTTP2Hub) {
     guard let source = bytes.baseAddress, bytes.count > 0 else { return }
-    if base == nil || end &+ bytes.count > capacity { makeRoom(bytes.count, hub) }
+    reserve(bytes.count, hub)
     (base! + end).update(from: source, count: bytes.count)
     end &+= bytes.count
   }
 
+  /// `number` is not negative.
   mutating func append(decimal number: Int64, _ hub: HTTP2Hub) {
-    var digits = String(number)
-    digits.withUTF8 { append($0, hub) }
+    var (digitCount, rest): (Int, Int64) = (1, number)
+    while rest > 9 { (digitCount, rest) = (digitCount &+ 1, rest / 10) }
+    reserve(digitCount, hub)
+    rest = number
+    for place in (end..<end &+ digitCount).reversed() {
+      base![place] = 48 &+ UInt8(truncatingIfNeeded: rest % 10)
+      rest /= 10
+    }
+    end &+= digitCount
+  }
+
+  /// Makes room for `more` bytes, which the caller appends next.
+  @inline(__always)  // part of `append`
+  mutating func reserve(_ more: Int, _ hub: HTTP2Hub) {
+    if base == nil || end &+ more > capacity { makeRoom(more, hub) }
   }
 
   @inline(never)

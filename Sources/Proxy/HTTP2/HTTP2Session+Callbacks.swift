@@ -186,11 +186,13 @@ extension HTTP2Session {
 
   private func noteSent(_ frame: UnsafePointer<nghttp2_frame>) {
     let header = frame.pointee.hd
+    let isEnd: Bool = header.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0
     switch nghttp2_frame_type(UInt32(header.type)) {
+    case NGHTTP2_DATA where !isEnd: break
     case NGHTTP2_HEADERS, NGHTTP2_DATA:
       guard let stream = stream(header.stream_id) else { return }
       stream.state.pointee.outgoing.headIsSent = true
-      if header.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0 { stream.noteEndSent() }
+      if isEnd { stream.noteEndSent() }
     case NGHTTP2_GOAWAY where frame.pointee.goaway.error_code != 0:
       state.pointee.fault = fault ?? .brokeRule
     case NGHTTP2_GOAWAY where farewell == .announced:

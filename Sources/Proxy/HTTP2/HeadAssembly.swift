@@ -9,6 +9,9 @@ struct HeadAssembly {
   /// Fields beyond the limit are dropped. With this many dropped bytes even decoding them costs too much.
   private static let largestSurplusByteCount = 256 * 1024
 
+  /// The usual bytes of a request's head beside its fields: the version, "host", "cookie" and the framing.
+  private static let addedByteCount = 64
+
   /// Places in `values`.
   private struct Pseudo {
     var method = 0..<0
@@ -118,6 +121,8 @@ struct HeadAssembly {
 
   func writeRequest(to text: inout ByteQueue, _ hub: HTTP2Hub) {
     let authority = values.text.part(pseudo.authority)
+    // A browser's head would otherwise outgrow two blocks.
+    text.reserve(values.count &+ lines.count &+ cookies.count &+ Self.addedByteCount, hub)
     text.append(isWebSocket ? Text("GET") : method, hub)
     text.append(" ", hub)
     text.append(pseudo.path.isEmpty ? authority : values.text.part(pseudo.path), hub)

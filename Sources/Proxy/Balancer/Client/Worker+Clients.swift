@@ -251,14 +251,15 @@ extension Worker {
   }
 
   /// Registers the clients whose answers have taken one to two ticks: from here on their going away is noticed.
+  /// Server connections of that age get their keepalives.
   @inline(never)
   mutating func watchLate() {
     if tick == lastLateWatch { return }
     lastLateWatch = tick
     swap(&unwatched, &unwatchedBefore)
     for token in unwatched {
-      let client = clients[token.client]
-      if token.isFor(client.pointee.generation) && client.pointee.isOpen { watch(token.client, client) }
+      if let client = client(for: token), client.pointee.isOpen { watch(token.client, client) }
+      if let upstream = upstream(for: token) { beginKeepalives(upstream) }
     }
     unwatched.removeAll(keepingCapacity: true)
   }

@@ -22,6 +22,11 @@ private enum Passed {
   var isFailure: Bool { self == .senderFailed || self == .receiverFailed }
 }
 
+extension Transport {
+  /// Whether `peerClosed` stands for a regular end. After our own end, a reset is reported in the same way.
+  fileprivate var endsWithFIN: Bool { isPlainSocket && !isOver && !hasShutDown }
+}
+
 extension Worker {
   // MARK: TCP mode
 
@@ -238,10 +243,15 @@ extension Worker {
           return .receiverFailed
         }
       }
-      switch sender.read(into: receiveStart, room: room(for: sender), &buffers) {
+      let room = room(for: sender)
+      switch sender.read(into: receiveStart, room: room, &buffers) {
       case .bytes(let received):
         count &+= received
-        if !receiver.write(receiveStart, received, &buffers) { return .receiverFailed }
+        let isLast = sender.peerClosed && received < room && sender.endsWithFIN && receiver.tls == nil
+        guard
+          isLast
+            ? receiver.sendStart(receiveStart, received, &buffers) : receiver.write(receiveStart, received, &buffers)
+        else { return .receiverFailed }
         sender.growWindow(readCount: received, largest: Self.largestWindow)
         sender.keepPace(with: receiver)
         if !receiver.output.isEmpty { return .waits }
@@ -254,6 +264,8 @@ extension Worker {
     let isCut = sender.isCut && tellsCuts
     // A plain receiver would take a FIN for the regular end.
     if isCut && receiver.tls == nil { return receiver.isOver || receiver.isDelivered ? .senderFailed : .delivers }
+    // The other direction has finished, so the close that follows sends the FIN.
+    if sender.hasShutDown && sender.output.isEmpty && receiver.hasEnded && receiver.isPlainSocket { return .finished }
     receiver.shutDown(&buffers, isWhole: !isCut)
     return receiver.output.isEmpty ? .finished : .waits
   }

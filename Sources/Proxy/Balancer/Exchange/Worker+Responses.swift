@@ -243,6 +243,7 @@ extension Worker {
       return
     }
     let waits = !client.pointee.stream.output.isEmpty
+    if client.pointee.carrier.exists && !waits { sendEarly(client) }
     upstream.pointee.stream.growWindow(readCount: count, largest: Self.largestWindow)
     bodyGoesOn(place, client, outputWaits: waits)
   }

@@ -34,7 +34,8 @@ extension Worker {
     client.pointee.stream.unsent.ceiling = Self.largestUnsentByteCount
     prepareForwarding(index, client)
     timers.set(index, tick &+ min(listener.pointee.requestHead, listener.pointee.idle))
-    goOnLater(index, client)
+    // The client's settings are often here already, and their acknowledgement then leaves together with ours.
+    readCarrier(index, client)
   }
 
   @inline(never)

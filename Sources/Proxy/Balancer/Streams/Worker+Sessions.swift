@@ -15,6 +15,11 @@ extension Worker {
   /// Reads of one turn. The streams go on after all of them, so a large body is passed on in fewer sends.
   private static let carrierReadCount = 3
 
+  /// A stream with this much in its queue does not wait for the end of the batch.
+  private static let earlyByteCount = 32 * 1024
+  /// Enough for the largest read of a body.
+  private static let earlyPortionCount = 3
+
   enum CarrierRead { case more, drained, ended, failed }
 
   @inline(never)
@@ -76,6 +81,24 @@ extension Worker {
     if !socket.hasEnded && !socket.isOver { return socket.mayRead ? .more : .drained }
     // The streams first get the bytes that came before the end.
     return hasFed ? .more : socket.isOver ? .failed : .ended
+  }
+
+  /// Sends a large piece of a response while it is still in the processor's cache. The stream's queue is then free for the next
+  /// piece, which would otherwise be copied once more. The session stays due, so `flushCarrier` still sees its end.
+  @inline(never)
+  mutating func sendEarly(_ client: Client) {
+    guard let stream = client.pointee.stream.http2, let session = stream.session, let carrier = carrier(of: client)
+    else { return }
+    for _ in 0..<Self.earlyPortionCount {
+      let before = stream.unsentByteCount
+      if before < Self.earlyByteCount || carrier.pointee.stream.isOver { return }
+      guard sendFrames(session, over: &carrier.pointee.stream) else {
+        // The caller still uses the stream, so the carrier is closed at its next read.
+        carrier.pointee.stream.isOver = true
+        return goOnLater(client.pointee.carrier, carrier)
+      }
+      if stream.unsentByteCount == before { return }
+    }
   }
 
   /// Sends one portion of frames unless earlier ones still wait. False when the connection is broken.

@@ -45,9 +45,11 @@ extension Transport {
   private mutating func open(
     _ session: TLSSession, _ ciphertext: Text, into destination: UnsafeMutablePointer<UInt8>, _ pool: inout BufferPool
   ) -> Int {
+    let wasEstablished: Bool = session.isEstablished
     let count = session.open(ciphertext, into: destination)
     // A broken socket shows at the next read.
-    _ = sendRecords(session, &pool)
+    _ = sendRecords(
+      session, &pool, moreFollows: !wasEstablished && session.sendsContentNext(hasReceivedContent: count > 0))
     if case .open = session.status { return count }
     hasLeft = peerClosed
     // No event will tell of an end that has been received already.
@@ -68,16 +70,18 @@ extension Transport {
     return true
   }
 
-  private mutating func sendRecords(_ session: TLSSession, _ pool: inout BufferPool) -> Bool {
+  private mutating func sendRecords(_ session: TLSSession, _ pool: inout BufferPool, moreFollows: Bool = false) -> Bool
+  {
     let records = session.wire.takeOutput()
-    return records.isEmpty || send(records.baseAddress!, records.count, &pool)
+    guard let bytes = records.baseAddress, !records.isEmpty else { return true }
+    return moreFollows ? sendStart(bytes, records.count, &pool) : send(bytes, records.count, &pool)
   }
 
   /// Sends close_notify behind `output`, unless the stream has been cut short.
-  mutating func announceEnd(_ pool: inout BufferPool) {
+  mutating func announceEnd(_ pool: inout BufferPool, finFollows: Bool = false) {
     guard let tls, !hasShutDown else { return }
     tls.end()
-    _ = sendRecords(tls, &pool)
+    _ = sendRecords(tls, &pool, moreFollows: finFollows)
   }
 
   // MARK: Handshakes

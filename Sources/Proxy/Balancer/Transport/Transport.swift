@@ -191,6 +191,13 @@ struct Transport {
     return true
   }
 
+  /// As `send`, for bytes that share their packet with the next ones or with the FIN. The kernel waits 200 ms for those.
+  mutating func sendStart(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Bool {
+    guard http2 == nil, output.isEmpty else { return send(bytes, count, &pool) }
+    let sent = StreamSocket.sendStart(descriptor, bytes, count)
+    return sent == count || keepRest(sent, bytes, count, &pool)
+  }
+
   /// Sends what waits; the buffer goes back when all is gone. False when the connection is broken.
   mutating func flush(_ pool: inout BufferPool) -> Bool {
     if output.isEmpty { return true }
@@ -274,7 +281,7 @@ struct Transport {
   /// Ends our direction behind `output`, once. Without `isWhole` a peer of TLS gets no close_notify.
   mutating func shutDown(_ pool: inout BufferPool, isWhole: Bool = true) {
     if hasShutDown { return }
-    if isWhole { announceEnd(&pool) }
+    if isWhole { announceEnd(&pool, finFollows: true) }
     hasShutDown = true
     if output.isEmpty { endOutput() }
   }
@@ -284,7 +291,7 @@ struct Transport {
   }
 
   mutating func close(_ pool: inout BufferPool, abortively: Bool) {
-    if !abortively && !isCut && !hasLeft { announceEnd(&pool) }
+    if !abortively && !isCut && !hasLeft { announceEnd(&pool, finFollows: true) }
     tls?.deallocate()
     tls = nil
     http2.take()?.release(abortively: abortively)

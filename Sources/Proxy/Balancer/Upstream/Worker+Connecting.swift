@@ -7,11 +7,41 @@ internal import ProxyProtocol
 internal import TLS
 
 extension Worker {
+  /// A socket that is connected or about to be, or a negative error number.
+  func beginConnecting(to server: ServerSlot, at address: SocketAddress, for client: Client) -> Int32 {
+    let raw = StreamSocket.open(v4: address.isV4)
+    if raw < 0 { return raw }
+    StreamSocket.sendWithoutDelay(raw)
+    if speaksFirst(to: server, for: client) { StreamSocket.acknowledgeLater(raw) }
+    return StreamSocket.connect(raw, to: address)
+  }
+
+  /// Whether bytes are ready to carry the last ACK of TCP's handshake. Without any, the server would wait 200 ms for that ACK.
+  private func speaksFirst(to server: ServerSlot, for client: Client) -> Bool {
+    client.pointee.phase != .tunnel || !client.pointee.stream.input.isEmpty || snapshot.servers[server].tls != nil
+      || snapshot.servers[server].proxyHeader != nil
+      || client.pointee.stream.tls == nil && client.pointee.stream.hasInput
+  }
+
+  /// Keepalives take four system calls. A connection for a single use often ends within a tick, so `watchLate` turns them on.
+  mutating func scheduleKeepalives(_ index: UpstreamIndex, for client: Client) {
+    if client.pointee.phase == .tunnel || !snapshot.servers[upstreams[index].pointee.server].isReused {
+      unwatched.append(EventToken(index, upstreams[index]))
+    } else {
+      beginKeepalives(upstreams[index])
+    }
+  }
+
+  func beginKeepalives(_ upstream: Upstream) {
+    let seconds = snapshot.pools[snapshot.servers[upstream.pointee.server].pool].keepalive
+    if seconds > 0 { StreamSocket.keepAlive(upstream.pointee.stream.descriptor, after: seconds) }
+  }
+
   @inline(never)
   mutating func connectHasEnded(_ index: UpstreamIndex, _ upstream: Upstream, _ readiness: Readiness) {
     if readiness.isReadable || readiness.isOver { upstream.pointee.stream.mayRead = true }
     if upstream.pointee.stream.tls != nil { return shakeHands(index, upstream) }
-    let code = StreamSocket.pendingError(upstream.pointee.stream.descriptor)
+    let code = readiness.isOver ? StreamSocket.pendingError(upstream.pointee.stream.descriptor) : 0
     if code != 0 || readiness.hasError {
       serverFailed(index, upstream, StreamSocket.isRefused(code) ? .refused : .connect)
       return
@@ -28,6 +58,7 @@ extension Worker {
     if let session = shared.vault.connect(
       to: server.takeUnretainedValue(), name: tlsName(of: upstream), resumes: true, wire)
     {
+      session.speaksFirst = upstream.pointee.session != nil || clients[client].pointee.phase != .tunnel
       upstream.pointee.stream.begin(session, area: receiveStart, &buffers)
     }
     shakeHands(index, upstream)

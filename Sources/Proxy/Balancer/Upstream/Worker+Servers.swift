@@ -141,16 +141,16 @@ extension Worker {
       guard let port = UInt16(exactly: Int(client.pointee.localPort) + offset) else { return .refused }
       address = SocketAddress(Endpoint(address: address.address, port: port))
     }
-    let raw = StreamSocket.connect(to: address)
+    let raw = beginConnecting(to: server, at: address, for: client)
     if raw < 0 {
       if isLastTry, StreamSocket.isExhausted(raw) { noteShortage(raw, towards: server) }
       return StreamSocket.isRefused(raw)
         ? .refused : StreamSocket.isExhausted(raw) ? .exhausted : .failed
     }
-    let seconds = snapshot.pools[snapshot.servers[server].pool].keepalive
-    if seconds > 0 { StreamSocket.keepAlive(raw, after: seconds) }
     shared.serverLoads[server].open.wrappingAdd(1, ordering: .relaxed)
-    return adopt(raw, server)
+    let opened = adopt(raw, server)
+    if case .upstream(let index) = opened { scheduleKeepalives(index, for: client) }
+    return opened
   }
 
   /// A place for a connection that is counted already; closes it where there is none.

@@ -145,7 +145,8 @@ struct Worker: ~Copyable {
   var broken: [EventToken] = []
   var nextIllegalEventLog: Tick = 0
   /// Clients that were accepted with a whole request in this tick or the last one with any, and in the one before: not
-  /// registered for events, as most short connections are over before they need one.
+  /// registered for events, as most short connections are over before they need one. Server connections without
+  /// keepalives wait here too.
   var unwatched: [EventToken] = []
   var unwatchedBefore: [EventToken] = []
   var lastLateWatch: Tick = 0
