@@ -13,7 +13,6 @@ import fnmatch
 import json
 import os
 import shutil
-import signal
 import statistics
 import subprocess
 import sys
@@ -95,15 +94,18 @@ def profile(stage: Stage, workload: Workload, seconds: float) -> None:
     with stage.proxies(workload.setup) as proxies:
         proxy = proxies["afloat"]
         stage.run(workload, "afloat", proxy, seconds * WARM_UP)
-        perf = stage.host.start("perf", "record", "-q", "-N", "-e", "cpu-clock", "-o", data, "-p", str(proxy.pid))
+        # perf records for as long as its command runs: from the empty line until the end of the input.
+        perf = stage.host.start("perf", "record", "-q", "-N", "-e", "cpu-clock", "-o", data, "-p", str(proxy.pid), "sh", "-c", "echo; cat",
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        if not perf.stdout.readline():
+            raise RuntimeError("perf could not record the balancer (see above)")
         run = stage.run(workload, "afloat", proxy, seconds)
-        perf.send_signal(signal.SIGINT)
-        perf.wait(60)
+        perf.communicate(timeout=60)
     report = subprocess.run(["perf", "report", "-q", "-i", data, "--stdio", "--sort", "dso,symbol", "-F", "sample,dso,symbol", "-t", "\t"],
                             stdout=subprocess.PIPE, text=True, check=True).stdout
     if shutil.which("swift"):
         report = subprocess.run(["swift", "demangle", "--simplified"], input=report, stdout=subprocess.PIPE, text=True, check=True).stdout
-    rows = [[cell.strip() for cell in line.split("\t", 2)] for line in report.splitlines() if line.count("\t") >= 2]
+    rows = [[cell.strip() for cell in line.split("\t")[:3]] for line in report.splitlines() if line.count("\t") >= 2]
     symbols = Counter({(file, symbol[4:]): int(samples) for samples, file, symbol in rows})
     parts: Counter[str] = Counter()
     for (file, _), samples in symbols.items():
