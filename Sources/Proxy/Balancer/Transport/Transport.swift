@@ -126,9 +126,7 @@ struct Transport {
   mutating func writeHead(_ bytes: UnsafePointer<UInt8>, _ count: Int, bodyFollows: Bool, _ pool: inout BufferPool)
     -> Bool
   {
-    guard bodyFollows, isPlainSocket, output.isEmpty else { return write(bytes, count, &pool) }
-    let sent = StreamSocket.sendStart(descriptor, bytes, count)
-    return sent == count || keepRest(sent, bytes, count, &pool)
+    bodyFollows && isPlainSocket ? sendStart(bytes, count, &pool) : write(bytes, count, &pool)
   }
 
   /// For bytes that the caller keeps: returns how many were taken, or nil when the connection is broken.
@@ -194,6 +192,7 @@ struct Transport {
   /// As `send`, for bytes that share their packet with the next ones or with the FIN. The kernel waits 200 ms for those.
   mutating func sendStart(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Bool {
     guard http2 == nil, output.isEmpty else { return send(bytes, count, &pool) }
+    willSend(count)
     let sent = StreamSocket.sendStart(descriptor, bytes, count)
     return sent == count || keepRest(sent, bytes, count, &pool)
   }
