@@ -10,6 +10,7 @@ class Peer {
   private(set) var raw: Int32
   var input: [UInt8] = []
   var output: ArraySlice<UInt8> = []
+  var largestPiece: Int = .max
   private(set) var hasEnded = false
   private(set) var wasReset = false
 
@@ -67,7 +68,7 @@ class Peer {
     case 1: close(abortively: false)
     case 2: halfClose()
     case 3..<25: send(atMost: 1 + Int(random.below(80)))
-    case 25..<60: send()
+    case 25..<60: send(atMost: largestPiece)
     default: receive()
     }
   }
@@ -89,6 +90,8 @@ final class RandomClient: Peer {
   init(_ raw: Int32, firstNumber: Int, _ random: inout SeededRandom) {
     numbers = firstNumber..<firstNumber + 1 + Int(random.below(4))
     super.init(raw)
+    // Loopback takes a whole body at once, so only a slow client is still sending when its response ends.
+    if random.chance(1, in: 2) { largestPiece = 200 }
     for number in numbers {
       let path = ["app", "app", "app", "scarce", "auth", "own"][Int(random.below(6))]
       let rest = " /\(path)/\(number) HTTP/1.1\r\nHost: example.org\r\n"
