@@ -22,6 +22,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -94,9 +95,10 @@ class Site:
         orders = [("/v1/server", {"pool": f"p{10 + pool}", "server": f"s{server}", "state": "maint", "force": True})
                   for pool in range(inputs.CLOSED_POOLS * self.factor) for server in range(inputs.SMALL_POOL)]
         orders += [("/v1/switch", {"route": f"r{route}", "pool": "large"}) for route in range(inputs.SWITCHES * self.factor)]
-        for path, order in orders:
-            status, body = self.request("POST", path, json.dumps(order))
-            assert status == 200, body
+        # The balancers take orders that arrive together in one step.
+        with ThreadPoolExecutor(25) as senders:
+            for status, body in senders.map(lambda order: self.request("POST", order[0], json.dumps(order[1])), orders):
+                assert status == 200, body
         # `config diff` needs two configurations.
         self.command("EDIT reload --all")
 

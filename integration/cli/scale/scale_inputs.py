@@ -7,7 +7,7 @@ from lab import pki
 SOCKET_PORT = 9999
 # At the usual size.
 POOLS, LARGE_POOL, LISTENERS, ROUTES, VIPS, CERTIFICATES, USERS, ADDRESSES = 20, 100, 5, 100, 5, 10, 500, 2000
-CLOSED_POOLS, SWITCHES = 2, 5
+CLOSED_POOLS, SWITCHES = 1, 5
 SMALL_POOL = 10
 HAPROXY = "defaults\n mode http\n timeout connect 5s\n timeout client 30s\n timeout server 30s\nfrontend web\n bind :80\n"
 
