@@ -47,7 +47,7 @@ extension CheckHook {
       guard cluster.session.probes.result(of: peer.name, since: Instant(nanoseconds: .min))?.error == nil else {
         continue
       }
-      cluster.session.probes.refresh(peer, comparing: nil, isUrgent: true)
+      cluster.session.probes.refresh(peer, comparing: nil, isPaused: cluster.terms.isPaused, isUrgent: true)
     }
   }
 

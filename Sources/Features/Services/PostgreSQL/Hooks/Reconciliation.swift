@@ -230,6 +230,8 @@ extension CheckHook {
   /// A leader probes too: nobody else would try the port of its only replica.
   func probePeers(comparing replica: LocalReplica?) {
     let leader = leaderPeer
-    for peer in cluster.peers { cluster.session.probes.refresh(peer, comparing: peer == leader ? replica : nil) }
+    for peer in cluster.peers {
+      cluster.session.probes.refresh(peer, comparing: peer == leader ? replica : nil, isPaused: cluster.terms.isPaused)
+    }
   }
 }

@@ -38,6 +38,14 @@ struct Peer: Equatable, Sendable {
     }
   }
 
+  /// Nil unless `remote` is a WAL sender. A new session inherits the time of the postmaster's last reload.
+  func loginConditions(_ remote: Connection, _ state: ServerState) throws(HookEnd) -> ReceiverLogins.Conditions? {
+    guard remote.isReplication else { return nil }
+    let row: [String] = try remote.row("select extract(epoch from pg_conf_load_time()), inet_client_addr()")
+    return ReceiverLogins.Conditions(
+      serverStart: state.start, configurationLoad: row[0], clientAddress: row[1], requiresTLS: requiresTLS)
+  }
+
   /// Signs in as a WAL receiver would.
   func testReplication() throws(HookEnd) {
     let receiver = [("password", secret), ("replication", "true"), ("options", Connection.serverKeepalives)]

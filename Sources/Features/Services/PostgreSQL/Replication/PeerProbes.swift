@@ -59,6 +59,7 @@ final class PeerProbes: Sendable {
     var runsSince: Instant?
     var result: Result?
     var failures = 0
+    var logins: ReceiverLogins = ReceiverLogins()
   }
 
   private static let interval = TimeSpan.seconds(4)
@@ -70,7 +71,7 @@ final class PeerProbes: Sendable {
   private let states = Mutex<[NodeName: State]>([:])
 
   /// Starts a probe if one is due. With `replica` it also compares the data.
-  func refresh(_ peer: Peer, comparing replica: LocalReplica?, isUrgent: Bool = false) {
+  func refresh(_ peer: Peer, comparing replica: LocalReplica?, isPaused: Bool, isUrgent: Bool = false) {
     let now = Clock.monotonic
     let isDue = states.withLock { states in
       var state = states[peer.name] ?? State()
@@ -82,17 +83,24 @@ final class PeerProbes: Sendable {
     }
     guard isDue else { return }
     do {
-      try Threads.start("probe") { [self] in finish(peer.name, Self.probe(peer, replica, now)) }
-    } catch { finish(peer.name, Result(beganAt: now, error: "\(error)")) }
+      try Threads.start("probe") { [self] in
+        var logins: ReceiverLogins = states.withLock { $0[peer.name]?.logins } ?? ReceiverLogins()
+        let result: Result = Self.probe(peer, replica, &logins, isPaused: isPaused, now)
+        finish(peer.name, result, logins)
+      }
+    } catch { finish(peer.name, Result(beganAt: now, error: "\(error)"), ReceiverLogins()) }
   }
 
-  private func finish(_ node: NodeName, _ result: Result) {
+  private func finish(_ node: NodeName, _ result: Result, _ logins: ReceiverLogins) {
     states.withLock {
-      $0[node] = State(result: result, failures: result.error == nil ? 0 : ($0[node]?.failures ?? 0) + 1)
+      $0[node] = State(
+        result: result, failures: result.error == nil ? 0 : ($0[node]?.failures ?? 0) + 1, logins: logins)
     }
   }
 
-  private static func probe(_ peer: Peer, _ replica: LocalReplica?, _ now: Instant) -> Result {
+  private static func probe(
+    _ peer: Peer, _ replica: LocalReplica?, _ logins: inout ReceiverLogins, isPaused: Bool, _ now: Instant
+  ) -> Result {
     var result = Result(beganAt: now)
     do throws(HookEnd) {
       let remote = try peer.connect()
@@ -103,8 +111,15 @@ final class PeerProbes: Sendable {
         result.standby = ForeignStreams.Standby(
           probedAt: now, hasReceiver: hasReceiver, end: try ServerState(remote).end)
       }
-      try peer.testReplication()
+      // A replica without a stream may be restarted on this evidence. During a pause, no agent restores the rules.
+      let conditions: ReceiverLogins.Conditions? =
+        replica != nil || isPaused ? nil : try peer.loginConditions(remote, state)
+      if logins.isDue(under: conditions, now: now) {
+        try peer.testReplication()
+        logins.succeeded(under: conditions, now: now)
+      }
     } catch {
+      logins.probeFailed()
       result.error = error.reason
       if let address = IPAddress(peer.address), let port = UInt16(peer.port) {
         result.isPortClosed = PortProbe.run([Endpoint(address: address, port: port)], timeout: .seconds(1)).values

@@ -17,6 +17,8 @@ final class Connection {
   static let serverKeepalives =
     "-c tcp_keepalives_idle=5 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=5 -c tcp_user_timeout=10000"
   private let raw: OpaquePointer
+  /// The server's process is a WAL sender.
+  let isReplication: Bool
 
   /// libpq's keywords for a session of Afloat on a server of this major version.
   static func session(version: Int, database: String = "postgres", isSuperuser: Bool = false) -> [(String, String)] {
@@ -42,6 +44,7 @@ final class Connection {
       throw .tryAgain(message)
     }
     self.raw = raw
+    isReplication = settings.contains { $0.0 == "replication" }
   }
 
   deinit { afloat_pq_finish(raw) }
