@@ -174,7 +174,7 @@ package struct VIPClaim: Sendable {
       }
       // A deaf rival and a mute holder look alike, but the announcements of a mute holder reach nobody.
       // A holder that some member hears goes on, and keeps its first pace until after the rival's second burst.
-      // It also waits for the rival's verdict on its firewall, however late a busy machine delivers that.
+      // It also waits for the rival's verdict on its firewall. The rival ends that wait; see `OwnFitness`.
       let isHeard: Bool = !members.isUnacknowledged(now: now)
       let isEarly: Bool = now < since + ElectionLimits.deafRivalGrace * (isHeard ? 2 : 1)
       if isEarly || isHeard || candidacies[vip, rival].awaitsRules,

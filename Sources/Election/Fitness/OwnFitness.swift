@@ -27,6 +27,8 @@ package struct OwnFitness: Sendable {
   private static let contactDelay: TimeSpan = .seconds(3)
   /// A lossy link passes a few rounds by luck.
   private static let recoveryTime: TimeSpan = .seconds(5)
+  /// A rival waits for this holder's verdict on its firewall, which a hung agent never delivers.
+  private static let longestRulesWait: TimeSpan = .seconds(30)
   private static let interval: TimeSpan = .milliseconds(500)
 
   private var results: CheckResults?
@@ -36,6 +38,7 @@ package struct OwnFitness: Sendable {
   /// Nil on a standby.
   private var contact: Grades.Contact?
   private var contactRisesAt: Instant = .distantFuture
+  private var rulesWaitEnd: Instant = .distantFuture
   /// The time at which `grades` must be called again.
   package private(set) var deadline: Instant = .distantFuture
 
@@ -79,6 +82,8 @@ package struct OwnFitness: Sendable {
     let hasSeenNobody: Bool = !situation.wasHeard && current.good.isDisjoint(with: .gateways)
     followContact(situation, isCutOff: grades.isDeaf || hasSeenNobody, now: now)
     grades.contact = contact ?? .connected
+    rulesWaitEnd = grades.contact == .connected ? .distantFuture : min(rulesWaitEnd, now + Self.longestRulesWait)
+    if now >= rulesWaitEnd { grades.good.subtract(.input) }
     if !current.bad.isDisjoint(with: .paths) { recoveryEnd = now + Self.recoveryTime }
     deadline = current.needsRefresh && now < expiry ? expiry : .distantFuture
     if grades.remembersFault || isRecovering(now: now) || grades.contact != .connected {

@@ -112,7 +112,7 @@ private let web: VIPIndex = VIPIndex(0)
   }
 
   @Test(arguments: [true, false], [1, 20] as [Int64])
-  func `goes by a deaf standby's verdict on its firewall, however late that comes`(isClosed: Bool, seconds: Int64) {
+  func `goes by a deaf standby's verdict on its firewall, also a late one`(isClosed: Bool, seconds: Int64) {
     var bench: Bench = cluster(count: 2)
     for node in 0..<2 { bench.command(node, .checks(web, CheckResults(good: .input))) }
     bench.cut = [[1, 0]]
@@ -134,6 +134,16 @@ private let web: VIPIndex = VIPIndex(0)
     bench.command(1, .checks(web, CheckResults(bad: [.input, .ports])))
     bench.run(ElectionLimits.deafRivalGrace + .seconds(1))
     #expect(bench.holders() == (isClosed ? [1] : [0, 1]))
+  }
+
+  @Test func `yields after 30 s to a standby whose verdict never comes`() {
+    var bench: Bench = cluster(count: 2)
+    for node in 0..<2 { bench.command(node, .checks(web, CheckResults(good: .input))) }
+    bench.cut = [[1, 0]]
+    bench.run(.seconds(29))
+    #expect(bench.holders() == [0, 1] && lastAnnouncer(bench) == 1)
+    bench.run(.seconds(3))
+    #expect(bench.holders() == [0] && lastAnnouncer(bench) == 0)
   }
 
   @Test func `yields to a deaf standby whose fault it has too`() {
