@@ -79,6 +79,8 @@ def test_a_member_with_busy_ports_is_only_a_last_resort_for_their_vips(stage):
         first, _ = conditions(one, "port_not_open")
         assert first["severity"] == "degraded" and f"{DATA}:7306" in first["message"] and f"(pid {os.getpid()})" in first["message"]
         assert conditions(other, "port_not_open") == []
+        drain = other.afloat("drain")
+        assert drain.returncode != 0 and "n1 fails the check listeners" in drain.stdout + drain.stderr, drain
 
         refused = reload(one, text.replace('"*:80"', '"*:80", "*:7308"'))
         assert refused.returncode == 2 and "7308: address already in use" in refused.stderr, refused
@@ -188,7 +190,7 @@ def test_a_killed_balancer_is_replaced_while_its_log_disk_is_frozen(stage, tmp_p
     logs.mkdir()
     subprocess.check_call(["mount", "-o", "loop", disk.image, logs])
     text = f"""log: {{access: {{to: "{logs}/access.log"}}}}
-listeners: {{web: {{bind: ["*:80"], pool: app}}}}
+listeners: {{web: {{bind: ["*:80", "*:81"], pool: app}}}}
 pools: {{app: {{servers: {{s1: "SERVER"}}, check: none}}}}
 """
 
@@ -197,7 +199,7 @@ pools: {{app: {{servers: {{s1: "SERVER"}}, check: none}}}}
             return any("(access log) D" in stat.read_text() for stat in Path(f"/proc/{pid}/task").glob("*/stat"))
 
     try:
-        with site_of(stage, text) as (site, _), contextlib.ExitStack() as stack:
+        with site_of(stage, text) as (site, text), contextlib.ExitStack() as stack:
             agent, first = site.agent, site.agent.balancer
             stack.callback(disk.work)
             disk.hang(logs)
@@ -213,6 +215,9 @@ pools: {{app: {{servers: {{s1: "SERVER"}}, check: none}}}}
             wait_until(lambda: agent.balancer not in (None, first), 20, "the next balancer")
             assert ask(site)[0].status == 200 and is_stuck(first)
             assert "stuck in the kernel" in site.logs() and "did not respond" not in site.logs()
+            assert reload(agent, text.replace(', "*:81"', "")).returncode == 0 and is_stuck(first)
+            with pytest.raises(ConnectionRefusedError):
+                site.lan.clients[0].connect(site.lan.nodes[0].address, 81).close()
             second = agent.balancer
             disk.work()
             wait_until(lambda: not os.path.exists(f"/proc/{first}"), 15, "the end of the stuck process")

@@ -77,8 +77,10 @@ struct HandoverRisks: AgentPart, ClusterReading {
     let placement: Placement = placement(of: vip)
     let grades: Grades? = placement[next].flatMap { $0.grades.isBeaten ? $0.grades : nil }
     let path: String? = grades?.bad.pathFault.map { "\(next) \($0.predicate)" }
+    // A program that has a listener's port responds to the probes, so that port does not count as closed.
+    let listeners: String? = grades?.bad.contains(.listeners) == true ? "\(next) fails the check listeners" : nil
     if let fault: String = path ?? cluster.state.networkFaults.closedPorts[next]
-      ?? placement.holder.flatMap({ unreachedPool(of: next, unlike: $0) })
+      ?? placement.holder.flatMap({ unreachedPool(of: next, unlike: $0) }) ?? listeners
     {
       risks.append(
         Risk(

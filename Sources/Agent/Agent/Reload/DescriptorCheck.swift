@@ -2,6 +2,7 @@
 
 internal import AgentKit
 internal import Control
+internal import Kernel
 internal import Settings
 
 struct DescriptorCheck: AgentPart {
@@ -10,7 +11,8 @@ struct DescriptorCheck: AgentPart {
 
   func prepare(_ reload: inout Reload) -> PreparedReload? {
     guard let balancer: BalancerConfiguration = reload.plan.balancer else { return nil }
-    let budget: ConnectionBudget = ConnectionBudget(balancer, descriptorLimit: descriptorLimit)
+    let openFiles: Int = max(1, balancer.threads) * OpenFiles.capacity
+    let budget: ConnectionBudget = ConnectionBudget(balancer, descriptorLimit: descriptorLimit - openFiles)
     let before: Int = reload.before.listeners.reduce(0) { $0 + $1.limits.connections }
     if budget.wanted > before, let warning: String = budget.warning { reload.warnings.append(warning) }
     return nil

@@ -88,9 +88,9 @@ final class BusyPortKeeper: AgentPart {
     let ofFeatures: [BusyPort] = features.flatMap(\.busyPorts)
     let gone: [BusyPort] = state.withLock { state in
       let busy: [BusyPort] = (supervisor.sockets?.busy ?? []) + ofFeatures
-      guard !busy.isEmpty || !state.busy.isEmpty else { return [] }
       let facts: [String: CheckFacts] = Self.facts(busy, state.plan)
       if exchange(&state.facts, with: facts) != facts { supervisor.setFacts(facts, from: .listeners) }
+      guard !busy.isEmpty || !state.busy.isEmpty else { return [] }
       supervisor.board.update { $0.busyEndpoints = Set(busy.map(\.endpoint)) }
       return exchange(&state.busy, with: busy).filter { !busy.contains($0) }
     }
@@ -121,11 +121,19 @@ final class BusyPortKeeper: AgentPart {
     }
     .flatMap(\.bind)
     var all: [String: CheckFacts] = [:]
-    for vip in plan.elector?.vips ?? [] where vip.needsBalancer && !ofServices.contains(vip.name) {
-      let ends: [Endpoint] = busy.map(\.endpoint).filter { end in
-        vip.addresses.contains { end.address.receives(at: $0.address) }
+    let nameServer: [Endpoint] = plan.balancer?.dns?.endpoints ?? []
+    for vip in plan.elector?.vips ?? [] where !ofServices.contains(vip.name) {
+      func isReached(_ end: Endpoint) -> Bool { vip.addresses.contains { end.address.receives(at: $0.address) } }
+      let ends: [Endpoint] = busy.map(\.endpoint).filter {
+        isReached($0) && (vip.needsBalancer || nameServer.contains($0))
       }
-      guard let first: Endpoint = ends.first else { continue }
+      guard let first: Endpoint = ends.first else {
+        // A fault counts only beside a member that passes. For the other VIPs, a grader reports that pass.
+        if !vip.needsBalancer, vip.requiredPorts.isEmpty, nameServer.contains(where: isReached) {
+          all[vip.name] = CheckFacts(.listeners, fault: nil)
+        }
+        continue
+      }
       var facts: CheckFacts = CheckFacts(.listeners, fault: "another program has its port \(first.port)")
       // That program may be a local database, which would take the writes that are meant for the writer.
       if let end: Endpoint = ends.first(where: writerBinds.contains) {

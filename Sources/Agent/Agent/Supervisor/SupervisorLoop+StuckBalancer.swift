@@ -1,6 +1,7 @@
 // A killed process does not end while one of its threads waits in the kernel, as the access log's does on a frozen disk. Its
 // descriptors stay open, so not even its control socket shows the kill. It never runs again, so the supervisor replaces it anyway.
 
+internal import AgentKit
 internal import Kernel
 internal import Primitives
 
@@ -18,6 +19,7 @@ struct StuckBalancers {
   private var entries: [Entry] = []
   fileprivate var checkedAt: Instant = Instant(nanoseconds: 0)
 
+  fileprivate var isEmpty: Bool { entries.isEmpty }
   fileprivate var isFull: Bool { entries.count >= Self.maximumCount }
   fileprivate mutating func add(_ process: consuming ChildProcess) { entries.append(Entry(process)) }
 
@@ -35,6 +37,15 @@ extension SupervisorLoop {
     guard balancer.isRunning, !stuckBalancers.isFull else { return .distantFuture }
     if let killedAt: Instant = balancer.killedAt { return killedAt + Self.exitTime }
     return max(balancer.lastHeard + Self.suspiciousSilence, stuckBalancers.checkedAt + Self.exitTime)
+  }
+
+  /// A stuck balancer's copies would keep these sockets listening. Without one, a close is enough, and spares a `.socket` unit.
+  func shutDownSockets(droppedBy next: ListeningSockets?) {
+    guard !stuckBalancers.isEmpty else { return }
+    let kept: Set<Endpoint> = Set((next?.groups ?? []).map(\.endpoint))
+    for group in supervisor.sockets?.groups ?? [] where !kept.contains(group.endpoint) {
+      for raw in group.raws { try? ListeningSocket.setListening(raw, false) }
+    }
   }
 
   func replaceStuckBalancer(_ now: Instant) {

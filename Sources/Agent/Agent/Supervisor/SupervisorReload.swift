@@ -76,7 +76,11 @@ extension SupervisorLoop {
   // MARK: Answers
 
   func balancerTookOver(_ revision: UInt64) {
-    if let reload, reload.step == .balancer, reload.revision == revision { adopt(reload) }
+    // A worker reports what it could not take over before the balancer confirms the revision.
+    let failure: String? = exchange(&balancer.complaint, with: nil)
+    guard let reload, reload.step == .balancer, reload.revision == revision else { return }
+    guard let failure, !reload.onlyServers else { return adopt(reload) }
+    adopt(reload, Refusal(.unavailable, "the configuration is applied only in part: \(failure)"))
   }
 
   func balancerRefused(_ revision: UInt64, _ why: String) {
@@ -139,6 +143,7 @@ extension SupervisorLoop {
     // The one before goes, and may be large.
     Privileges.atNormalPriority { plan = pending.plan }
     if pending.onlyServers { return finish(pending, complaint) }
+    shutDownSockets(droppedBy: pending.sockets)
     supervisor.listen(on: pending.sockets)
     // Before the elector takes it over, so that what VIPs require anew does not count as missing for a moment.
     configureRequirements()

@@ -46,7 +46,10 @@ struct DataPlane {
   /// By slot of the pool: the names whose leases open it. A removed pool keeps its entry, since its requests go on.
   private var leasedSlots: [Int: [String]] = [:]
 
-  var budget: ConnectionBudget { ConnectionBudget(configuration, descriptorLimit: descriptorLimit) }
+  /// Each worker also keeps static files open.
+  var budget: ConnectionBudget {
+    ConnectionBudget(configuration, descriptorLimit: descriptorLimit - mailboxes.count * OpenFiles.capacity)
+  }
   var layout: Layout { maker.layout }
   var retiredServersByPool: [Int: [Int]] { maker.retiredServersByPool }
 
@@ -80,11 +83,12 @@ struct DataPlane {
     ).swaps
     let cores = Threads.allowedCores()
     let peers = zip(mailboxes, counters).map { PeerWorker(mailbox: $0, counters: $1) }
+    let ceiling: Int = Worker.connectionCeiling(budget, threads: mailboxes.count, addressLimit: ZeroPages.addressLimit)
     return mailboxes.indices.map { worker in
       WorkerSeed(
         index: worker, core: cores.isEmpty ? nil : cores[worker % cores.count], shared: shared,
         counters: counters[worker], log: accessLog, mailbox: mailboxes[worker], reports: reports,
-        connectionCeiling: budget.ceiling, peers: peers, first: swaps[worker])
+        connectionCeiling: ceiling, peers: peers, first: swaps[worker])
     }
   }
 

@@ -93,13 +93,13 @@ package enum BalancerProgram {
       if let core = seed.core { Threads.pin(to: core) }
       // Checks, the access log and new configurations are threads beside it.
       Threads.takeShortTurns()
-      do throws(SystemError) {
+      do {
         var worker = Worker(seed, progress: progress, poller: try Poller(capacity: 512))
         try worker.open(seed.first)
         worker.run()
         progress.end()
       } catch {
-        seed.reports.post(.failed(error.description), from: seed.index)
+        seed.reports.post(.failed("\(error)"), from: seed.index)
       }
       seed.reports.post(.ended, from: seed.index)
     }

@@ -351,6 +351,7 @@ struct Housekeeper: ~Copyable {
       case .illegalEvent(let cause): self.report(.illegalEvent(cause))
       case .ended: endedWorkers.insert(worker)
       case .failed(let words):
+        if !revisions.isEmpty { self.report(.failed(words)) }
         if !warnings.contains(words) && warnings.count < 32 { warnings.append(words) }
       }
     }

@@ -51,6 +51,8 @@ struct TimerWheel {
     occupied.initialize(repeating: 0, count: Self.slotCount / 64)
   }
 
+  static var timerByteCount: Int { MemoryLayout<Node>.stride }
+
   /// False if the kernel refuses the memory.
   func commit(_ timers: Range<Int>) -> Bool { ZeroPages.commit(nodes, timers) }
 

@@ -42,7 +42,9 @@ extension Worker {
   /// Throws if a new socket cannot be watched; everything else has been taken over then.
   mutating func takeOver(_ swap: WorkerSwap) throws(SystemError) {
     let old = snapshot
-    raiseCapacity(to: swap.connectionCapacity)
+    do throws(BalancerFault) { try raiseCapacity(to: swap.connectionCapacity) } catch {
+      reports.post(.failed(error.description), from: index)
+    }
     growAreas(swap.snapshot)
     growSlots(from: old, to: swap.snapshot)
     for pool in swap.snapshot.pools.slots {

@@ -22,7 +22,7 @@ struct WorkerSeed: Sendable {
   let log: AccessLog
   let mailbox: Mailbox
   let reports: ReportBox
-  /// See `ConnectionBudget.ceiling`.
+  /// See `Worker.connectionCeiling`.
   let connectionCeiling: Int
   /// All workers.
   let peers: [PeerWorker]
@@ -214,7 +214,8 @@ struct Worker: ~Copyable {
   }
 
   /// Takes over the first configuration and begins to accept.
-  mutating func open(_ first: WorkerSwap) throws(SystemError) {
+  mutating func open(_ first: WorkerSwap) throws {
+    try raiseCapacity(to: first.connectionCapacity)
     try poller.add(mailbox.wakeUp.descriptor.raw, .read, token: EventToken(.wakeUp, index: 0).rawValue)
     try takeOver(first)
   }

@@ -12,7 +12,13 @@ enum ZeroPages {
     return pages.bindMemory(to: Value.self, capacity: count)
   }
 
-  /// Addresses only, which count against no limit of memory. `commit` makes them usable, so an array can grow in place.
+  /// `RLIMIT_AS`, in bytes.
+  static var addressLimit: Int {
+    var limit: rlimit = rlimit()
+    return getrlimit(__rlimit_resource_t(RLIMIT_AS.rawValue), &limit) == 0 ? Int(clamping: limit.rlim_cur) : .max
+  }
+
+  /// Addresses only, which count only against `addressLimit`. `commit` makes them usable, so an array can grow in place.
   static func reserve<Value>(_ count: Int) -> UnsafeMutablePointer<Value> {
     let byteCount = max(1, count) * MemoryLayout<Value>.stride
     guard let pages = mmap(nil, byteCount, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), pages != MAP_FAILED else {
