@@ -19,47 +19,36 @@ import Testing
     #expect(backOff.delay(afterLifetime: .seconds(10)) == .milliseconds(100))
   }
 
-  /// `beat` maps the time of a wake-up to the beat, both from the start. Returns the time at which the elector counts as hung.
+  /// Wakes at the right interval; `beat` gives the beat at each wake-up, `lateBy` how late it is. Returns when it hangs.
   private func hangs(
-    detection: TimeSpan, wakeUps: Int, beat: (TimeSpan) -> TimeSpan?, lateBy: (Int) -> TimeSpan = { _ in .zero }
+    detection: TimeSpan, wakeUps: Int, beat: (Int) -> UInt64, lateBy: (Int) -> TimeSpan = { _ in .zero }
   ) -> TimeSpan? {
-    let start = Instant(nanoseconds: 1_000_000_000)
-    var watch = BeatWatch(now: start)
+    var watch = BeatWatch()
+    var now = Instant(nanoseconds: 1_000_000_000)
+    let start = now
     for number in 0..<wakeUps {
-      let now = watch.nextWakeUp + lateBy(number)
-      if watch.wake(now: now, beat: beat(now - start).map { start + $0 }, detection: detection) { return now - start }
+      if watch.wake(now: now, lateBy: lateBy(number), beat: beat(number), detection: detection) { return now - start }
+      now = now + BeatWatch.interval(detection: detection)
     }
     return nil
   }
 
   @Test func `an elector whose beat moves does not hang`() {
-    #expect(hangs(detection: .milliseconds(7), wakeUps: 1_000, beat: { $0 - .milliseconds(15) }) == nil)
+    #expect(hangs(detection: .milliseconds(7), wakeUps: 1_000, beat: { UInt64($0) }) == nil)
     // Slow heartbeats: the beat moves once in a detection time.
-    #expect(hangs(detection: .seconds(3), wakeUps: 1_000, beat: { .seconds($0.milliseconds / 3_000 * 3) }) == nil)
-    #expect(hangs(detection: .zero, wakeUps: 1_000, beat: { _ in nil }) == nil, "it has not started yet")
+    #expect(hangs(detection: .seconds(3), wakeUps: 1_000, beat: { UInt64($0 / 5) }) == nil)
   }
 
-  @Test(arguments: [1_000, 1_013, 1_049] as [Int64])
-  func `an unmoved beat counts as a hang after fifty milliseconds, the detection time and three punctual wake-ups`(
-    last: Int64
-  ) {
-    let beat: (TimeSpan) -> TimeSpan? = { min($0, .milliseconds(last)) }
-    #expect(hangs(detection: .milliseconds(7), wakeUps: 100, beat: beat) == .milliseconds(last + 70))
-    #expect(hangs(detection: .milliseconds(300), wakeUps: 100, beat: beat) == .milliseconds(last + 400))
-  }
-
-  @Test func `the guardian sleeps until the beat would be overdue, and no longer for a beat from the future`() {
-    let start = Instant(nanoseconds: 1_000_000_000)
-    var watch = BeatWatch(now: start)
-    _ = watch.wake(now: start + .milliseconds(50), beat: start + .milliseconds(46), detection: .milliseconds(35))
-    #expect(watch.nextWakeUp == start + .milliseconds(96))
-    _ = watch.wake(now: watch.nextWakeUp, beat: .distantFuture, detection: .milliseconds(35))
-    #expect(watch.nextWakeUp == start + .milliseconds(146))
+  @Test
+  func `an unmoved beat counts as a hang after three punctual wake-ups, fifty milliseconds and the detection time`() {
+    #expect(hangs(detection: .milliseconds(7), wakeUps: 100, beat: { _ in 9 }) == .milliseconds(60))
+    let slow = hangs(detection: .milliseconds(300), wakeUps: 100, beat: { _ in 9 })
+    #expect(slow == .milliseconds(400))
   }
 
   @Test func `a guardian that is itself late blames nobody`() {
     let verdict = hangs(
-      detection: .milliseconds(7), wakeUps: 1_000, beat: { _ in .zero },
+      detection: .milliseconds(7), wakeUps: 1_000, beat: { _ in 9 },
       lateBy: { $0 % 3 == 0 ? .milliseconds(15) : .zero })
     #expect(verdict == nil)
   }

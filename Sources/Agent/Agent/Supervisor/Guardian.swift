@@ -18,9 +18,7 @@ final class ElectorPageMemory: Sendable {
 
   subscript(_ word: ElectorPage.Word) -> UInt64 { memory.load(word.rawValue) }
   var isInUse: Bool { self[.magic] == ElectorPage.magic }
-  var beat: Instant { Instant(nanoseconds: Int64(clamping: self[.beat])) }
-  /// The limit keeps a wrong value from overflowing the guardian's deadline.
-  var detection: TimeSpan { min(TimeSpan(nanoseconds: Int64(clamping: self[.detectionNanoseconds])), .seconds(86_400)) }
+  var detection: TimeSpan { TimeSpan(nanoseconds: Int64(clamping: self[.detectionNanoseconds])) }
 }
 
 /// What the guardian saw and did.

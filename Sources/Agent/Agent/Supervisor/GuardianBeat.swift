@@ -1,38 +1,38 @@
-// Whether the elector hangs, judged from its beat: the time of its heartbeat thread's last pass.
+// Whether the elector hangs, judged from its beat.
 
 package import Primitives
 
-/// The guardian sleeps until the beat would be 50 ms and a detection time old. The elector hangs if the beat has not moved by
-/// then, nor at two further wake-ups. All three must be punctual, because a host that stalls stalls both processes.
+/// Fed at each of the guardian's wake-ups. The elector hangs if its beat did not move over three wake-ups that were
+/// themselves punctual (a host that stalls stalls both), and for longer than 50 ms and than the detection time in force.
+/// The guardian cannot sleep until the beat is overdue: it would miss a pause of the host, and count it against the elector.
 package struct BeatWatch: Sendable {
   package static let punctualWakeUps = 3
   package static let atLeast = TimeSpan.milliseconds(50)
 
-  package private(set) var nextWakeUp: Instant
-  private var beat: Instant?
+  private var beat: UInt64?
+  private var unmovedSince = Instant(nanoseconds: 0)
   private var punctual = 0
 
-  package init(now: Instant) { nextWakeUp = now + Self.atLeast }
+  package init() {}
 
-  /// The time between the wake-ups that confirm a hang, and the lateness that still counts as punctual.
-  private static func step(detection: TimeSpan) -> TimeSpan {
-    min(max(.milliseconds(10), detection / 6), .milliseconds(250))
+  /// How far apart the guardian's wake-ups should be.
+  package static func interval(detection: TimeSpan) -> TimeSpan {
+    min(max(.milliseconds(20), detection / 3), .milliseconds(500))
   }
 
-  /// Call at `nextWakeUp`. True if the elector hangs. `new` is nil before the elector's first pass.
-  package mutating func wake(now: Instant, beat new: Instant?, detection: TimeSpan) -> Bool {
-    let (timeout, step): (TimeSpan, TimeSpan) = (max(Self.atLeast, detection), Self.step(detection: detection))
-    let hasMoved: Bool = exchange(&beat, with: new) != new
-    guard let new, now - nextWakeUp <= step else {
-      (punctual, nextWakeUp) = (0, now + timeout)
+  /// True if the elector hangs.
+  package mutating func wake(now: Instant, lateBy: TimeSpan, beat new: UInt64, detection: TimeSpan) -> Bool {
+    guard new == beat else {
+      beat = new
+      unmovedSince = now
+      punctual = 0
       return false
     }
-    if hasMoved {
-      // The elector writes the page, so its time is trusted only within the last timeout.
-      (punctual, nextWakeUp) = (0, min(max(new, now - timeout), now) + timeout)
+    guard lateBy <= Self.interval(detection: detection) / 2 else {
+      punctual = 0
       return false
     }
-    (punctual, nextWakeUp) = (punctual + 1, now + step)
-    return punctual >= Self.punctualWakeUps
+    punctual += 1
+    return punctual >= Self.punctualWakeUps && now - unmovedSince > max(Self.atLeast, detection)
   }
 }

@@ -29,7 +29,8 @@ final class GuardianLoop {
   private var ward: Guardian.Ward?
   private var addresses: [InterfaceAddress] = []
   private var sender: GuardianSender?
-  private var beats = BeatWatch(now: Clock.monotonic)
+  private var beats = BeatWatch()
+  private var nextWakeUp = Instant.distantFuture
 
   init(
     guardian: Guardian, configuration: ElectorConfiguration, gate: GateWarden?,
@@ -73,13 +74,13 @@ final class GuardianLoop {
   private func takeOver() {
     guard let new = guardian.takeNext() else { return }
     ward = new
+    beats = BeatWatch()
     prepare()
     // Becomes readable at once if it has ended meanwhile.
     do { try poller.add(new.process.raw, .read, token: Token.process.rawValue) } catch {
       report(.warning("the watchdog will be slow to notice an exit of the elector: \(error)"))
     }
-    beats = BeatWatch(now: Clock.monotonic)
-    timer.arm(at: beats.nextWakeUp)
+    scheduleWakeUp(Clock.monotonic)
   }
 
   /// What the elector had before is cleaned up by itself or, if it dies in this moment, by the next elector.
@@ -102,12 +103,21 @@ final class GuardianLoop {
 
   // MARK: Beat
 
+  private func scheduleWakeUp(_ now: Instant) {
+    guard let ward else { return timer.arm(at: .distantFuture) }
+    nextWakeUp = now + BeatWatch.interval(detection: ward.page.detection)
+    timer.arm(at: nextWakeUp)
+  }
+
   /// Arming the timer also clears it.
   private func lookAtBeat() {
     guard let ward else { return timer.arm(at: .distantFuture) }
     let now = Clock.monotonic
     // Before its first heartbeat there is nothing to resign for; what does not start is the supervisor's.
-    if beats.wake(now: now, beat: ward.page.isInUse ? ward.page.beat : nil, detection: ward.page.detection) {
+    if ward.page.isInUse,
+      beats.wake(
+        now: now, lateBy: now - nextWakeUp, beat: ward.page[.beat], detection: ward.page.detection)
+    {
       ProcessDescriptor.signal(ward.process, 9)
       if waitForEnd(of: ward, now + Self.patience) { return bury(hung: true) }
       report(.warning("the elector is hung and cannot be killed: removing this node's VIPs without a handover"))
@@ -116,7 +126,7 @@ final class GuardianLoop {
       removeAddresses(&ignored)
       removeRoutes()
     }
-    timer.arm(at: beats.nextWakeUp)
+    scheduleWakeUp(Clock.monotonic)
   }
 
   private func waitForEnd(of ward: Guardian.Ward, _ deadline: Instant) -> Bool {
