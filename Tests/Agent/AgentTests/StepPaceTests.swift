@@ -18,4 +18,19 @@ struct StepPaceTests {
     ]
     #expect(pauses == [150, 1_000, 150, 1_000, 150, 150, 1_000])
   }
+
+  @Test func `requests between two steps share one timer, and an earlier step cancels it`() {
+    let start = Instant(nanoseconds: 1_000_000_000)
+    let due: Instant = start + .milliseconds(100)
+    var spacing = StepSpacing()
+    spacing.beginStep(now: start)
+    let timers: [Instant] = (0..<63).compactMap { _ in spacing.request() }
+    #expect(timers == [due])
+    #expect(spacing.isWaiting(for: due))
+    spacing.beginStep(now: start + .milliseconds(40))
+    #expect(!spacing.isWaiting(for: due))
+    let next: Instant? = spacing.request()
+    #expect(next == start + .milliseconds(140))
+    #expect(!spacing.isWaiting(for: due))
+  }
 }

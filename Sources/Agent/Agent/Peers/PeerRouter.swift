@@ -18,7 +18,7 @@ package struct PeerRouter: Sendable {
   func run() async {
     for await event in cluster.peers.events {
       let isChange: Bool = isChange(event)
-      defer { if isChange { cluster.steps.post() } }
+      defer { if isChange { requestStep(after: event) } }
       switch event {
       case .connected(let peer, let hello): await tell(.connected(hello), from: peer)
       case .disconnected(let peer, _):
@@ -31,6 +31,11 @@ package struct PeerRouter: Sendable {
       case .message(let peer, let message): await receive(message, from: peer)
       }
     }
+  }
+
+  /// During a drain, each member may send ten changed reports a second.
+  private func requestStep(after event: ClusterLink.Event) {
+    if case .message(_, .report) = event { cluster.steps.postSpaced() } else { cluster.steps.post() }
   }
 
   /// Many of the parts' own messages are periodic, so a part asks for a step itself if one of them matters.

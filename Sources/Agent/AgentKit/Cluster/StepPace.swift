@@ -18,3 +18,21 @@ package struct StepPace: Sendable {
     return now + (hasDeadline || now < busyUntil ? Self.busyInterval : Self.idleInterval)
   }
 }
+
+/// Lets all requests between two steps share one timer.
+package struct StepSpacing: Sendable {
+  package static let interval: TimeSpan = .milliseconds(100)
+
+  private var earliest: Instant = Instant(nanoseconds: 0)
+  private var isRequested: Bool = false
+
+  package init() {}
+
+  /// The time for a new timer, which may have passed. Nil if an earlier request's timer serves this one too.
+  package mutating func request() -> Instant? { exchange(&isRequested, with: true) ? nil : earliest }
+
+  /// False if another step has served the timer's requests.
+  package func isWaiting(for due: Instant) -> Bool { isRequested && due == earliest }
+
+  package mutating func beginStep(now: Instant) { (earliest, isRequested) = (now + Self.interval, false) }
+}

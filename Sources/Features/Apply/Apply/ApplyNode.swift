@@ -23,7 +23,7 @@ package struct ApplyNode: Sendable {
   }
 
   package enum Event: Sendable {
-    /// Comes at least twice a second.
+    /// Comes about once a second, and at least twice a second while `isBusy`.
     case tick(Surroundings)
     case message(ApplyMessage, from: NodeName)
     /// The version is made from `heads`. Each proposal gets one `finish`, and the caller makes one at a time.

@@ -3,7 +3,7 @@
 internal import APIModel
 internal import Control
 
-struct CertificateCoverage: Sendable {
+struct CertificateCoverage: Equatable, Sendable {
   struct Item: Codable, Hashable, Sendable {
     var listener: String
     /// A host, or a file with its parent directory: the hosts of a damaged file are unknown.

@@ -28,7 +28,11 @@ struct CertificateGaps: Sendable {
   private var peers: [NodeName: (report: Report, at: Instant)] = [:]
   private var offered: Set<Item> = []
 
-  mutating func receive(_ report: Report, from peer: NodeName, now: Instant) { peers[peer] = (report, now) }
+  /// True if the report differs from the peer's last one.
+  @discardableResult
+  mutating func receive(_ report: Report, from peer: NodeName, now: Instant) -> Bool {
+    peers.updateValue((report, now), forKey: peer)?.report != report
+  }
 
   /// Returns the report to send. `voters` are those that are alive.
   mutating func step(voters: Set<NodeName>, now: Instant) -> Report? {

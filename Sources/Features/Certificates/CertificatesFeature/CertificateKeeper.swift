@@ -132,7 +132,8 @@ final class CertificateKeeper: AgentPart {
       }
     }
     guard case .certificateGaps(let report)? = event.message(CertificateGaps.Message.self) else { return }
-    gaps.withLock { $0.receive(report, from: event.peer, now: Clock.monotonic) }
+    let isNews: Bool = gaps.withLock { $0.receive(report, from: event.peer, now: Clock.monotonic) }
+    if isNews { context.cluster?.steps.postSpaced() }
   }
 
   func setLacking(acme: [String: [String]]) { tellObstacles { $0.acmeNames = acme } }
@@ -342,7 +343,7 @@ final class CertificateKeeper: AgentPart {
     let view = CertificateView(survey)
     shown.withLock { $0 = view }
     let coverage = CertificateCoverage(view.rows, listeners: work.plan.listeners, refusedNames: survey.refusedNames)
-    gaps.withLock { $0.coverage = coverage }
+    if gaps.withLock({ exchange(&$0.coverage, with: coverage) }) != coverage { context.cluster?.steps.post() }
     // An expired certificate has no name to lose.
     let served = view.rows.filter { $0.use == .listener }.map { ($0.file, $0.state == .expired ? [] : $0.names) }
     lostNames.withLock { $0.note(Dictionary(served, uniquingKeysWith: { $1 }), now: Clock.monotonic) }
