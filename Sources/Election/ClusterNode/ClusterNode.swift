@@ -59,6 +59,8 @@ package struct ClusterNode<Authenticator: DatagramAuthenticator>: ~Copyable {
 
   /// The node's last heartbeat was a routine one. The shell may then leave its peers' routine heartbeats unread until it wakes up.
   package var isCalm: Bool { core.routine.isInForce }
+  /// Such a node is never calm.
+  package var usesLeases: Bool { core.usesLeases }
 
   package mutating func handle(_ command: Command, now: Instant, effects: inout EffectBuffer) {
     core.handle(command, now: now, effects: &effects)

@@ -35,5 +35,5 @@ extension NodeCore {
 
   /// A promise runs from the reading of its request, and a grant counts from its reading. Late reading would thus delay a
   /// failover, and shorten a lease's margin.
-  private var usesLeases: Bool { !services.isEmpty || (0..<vipCount).contains { vips[$0].needsLease } }
+  var usesLeases: Bool { !services.isEmpty || (0..<vipCount).contains { vips[$0].needsLease } }
 }

@@ -14,6 +14,8 @@ struct GateRefresh {
   private let deadlines: GateDeadlines?
   /// By VIP of the node: its slot in the gate; none for a VIP that is not behind it.
   private var slots = [Int](repeating: GateRefresh.none, count: VIPIndex.limit)
+  /// The VIPs that have a slot in the gate.
+  private var gatedVIPs: [Int] = []
   /// Members' addresses on the links of VIPs whose connections can be kept, path by path; and each such VIP's path.
   private var addresses = [LinkAddresses?](repeating: nil, count: MemberIndex.limit * Arrival.pathLimit)
   private var paths = [Int](repeating: GateRefresh.none, count: VIPIndex.limit)
@@ -80,6 +82,7 @@ struct GateRefresh {
       forwarding[vip] = (Instant(nanoseconds: 0), false)
       slots[vip] = slot
     }
+    gatedVIPs = slots.indices.filter { slots[$0] != Self.none }
   }
 
   private func address(of member: MemberIndex, beside vip: VIPIndex) -> LinkAddresses? {
@@ -101,7 +104,7 @@ struct GateRefresh {
     for slot in servedSlots { deadlines.serve(slot, until: deadline) }
     steering.refresh(node, sentAt: sentAt, deadline: deadline)
     refreshLeases(node)
-    for vip in 0..<VIPIndex.limit where slots[vip] != Self.none && node.leaseEnd(VIPIndex(vip)) == nil {
+    for vip in gatedVIPs where node.leaseEnd(VIPIndex(vip)) == nil {
       if node.answers(for: VIPIndex(vip)) {
         deadlines.open(slots[vip], until: deadline)
         isOpen[vip] = true
@@ -120,7 +123,7 @@ struct GateRefresh {
       deadlines.open(services[service], until: node.serviceEnd(service) ?? Instant(nanoseconds: 0))
       deadlines.holdLease(services[service], until: node.serviceLeaseEnd(service))
     }
-    for vip in 0..<VIPIndex.limit where slots[vip] != Self.none {
+    for vip in gatedVIPs {
       guard let end = node.leaseEnd(VIPIndex(vip)) else { continue }
       deadlines.open(slots[vip], until: end)
       isOpen[vip] = false

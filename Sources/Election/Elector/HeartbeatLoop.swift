@@ -31,10 +31,9 @@ struct HeartbeatLoop: ~Copyable {
   private let shared: ElectorShared
   private let page: SharedMemory
   private let poller: Poller
-  /// Watches the paths' bells instead of their sockets.
+  /// Watches the bells instead of the paths' sockets.
   private let lazyPoller: Poller
-  /// False if the system has refused a bell.
-  private let hasBells: Bool
+  private var bells: Bells
   private var lazyReading = LazyReading()
   private let timer: Timer
   private var batch = DatagramBatch()
@@ -79,9 +78,9 @@ struct HeartbeatLoop: ~Copyable {
     let lazyPoller = try Poller(capacity: 8)
     try lazyPoller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
     try lazyPoller.add(shared.nodeWakeUp.descriptor.raw, .read, token: Token.orders.rawValue)
-    let bells: [Int32] = shared.paths.compactMap { $0.bell?.descriptor.raw }
-    for bell in bells { try lazyPoller.add(bell, .read, token: Token.bell.rawValue) }
-    hasBells = bells.count == shared.paths.count
+    var bells = Bells(plan.configuration, token: Token.bell.rawValue)
+    bells.follow(usesLeases: node.usesLeases, in: lazyPoller)
+    self.bells = bells
     self.lazyPoller = lazyPoller
     ways = PeerWays(of: node, plan: plan)
     self.node = node
@@ -120,7 +119,7 @@ struct HeartbeatLoop: ~Copyable {
         timer.arm(at: next)
         armedAt = next
       }
-      let isLazy = hasBells && node.isCalm && lazyReading.isAllowed(now: now)
+      let isLazy = bells.areOpen && node.isCalm && lazyReading.isAllowed(now: now)
       if isLazy ? wait(on: lazyPoller) : wait(on: poller) { lazyReading.noteBell(now: Clock.monotonic) }
     }
   }
@@ -132,7 +131,7 @@ struct HeartbeatLoop: ~Copyable {
       if poller.token(index) == Token.orders.rawValue { shared.nodeWakeUp.clear() }
       if poller.token(index) == Token.bell.rawValue { hasRung = true }
     }
-    if hasRung { for path in shared.paths { path.bell?.clear() } }
+    if hasRung { bells.clear() }
     return hasRung
   }
 
@@ -165,7 +164,7 @@ struct HeartbeatLoop: ~Copyable {
     beat &+= 1
     shared.beat.store(beat, ordering: .relaxed)
     store(UInt64(max(node.detectionTime, pauseTolerance).nanoseconds), .detectionNanoseconds)
-    store(UInt64(Clock.monotonic.nanoseconds), .beat)
+    store(UInt64(now.nanoseconds), .beat)
   }
 
   /// Everything that has arrived is known before any timer is judged. False if more waits than is taken at once.
@@ -200,6 +199,9 @@ struct HeartbeatLoop: ~Copyable {
     case .reconfigure(let plan, let revision):
       node.reconfigure(plan.cluster, authenticator: plan.authenticator, now: now, effects: &effects)
       ways = PeerWays(of: node, plan: plan, before: ways)
+      bells.follow(usesLeases: node.usesLeases, in: lazyPoller)
+      // A new bell has missed the datagrams since this pass read the sockets.
+      lazyReading.noteBell(now: now)
       statusInterval = Self.statusInterval(vips: plan.cluster.vips.count)
       pauseTolerance = plan.configuration.pauseTolerance ?? .zero
       // Slots that fall away are released under their old names first; what new ones stand for is known before anything

@@ -13,8 +13,6 @@ import Wire
 final class HeartbeatPath: Sendable {
   let interface: String
   let socket: HeartbeatSocket
-  /// Nil if the system has refused it. Every datagram then wakes the heartbeat thread.
-  let bell: HeartbeatBell?
   /// The routes choose the interface, so the socket is never tied to one.
   let isRouted: Bool
   /// The kernel reports a missing source address with the same errors as a missing route.
@@ -27,8 +25,6 @@ final class HeartbeatPath: Sendable {
       if let own { try HeartbeatSocket(group: group, routedAt: own) } else { try HeartbeatSocket(group: group) }
     (self.interface, isRouted) = (interface, own != nil)
     self.socket = socket
-    bell = try? HeartbeatBell(
-      group: group, quietFlag: HeartbeatFlags.routine.rawValue, flagsOffset: DatagramLayout.flagsOffset)
   }
 
   /// See `HeartbeatSocket.join`.
