@@ -101,6 +101,8 @@ package struct StatusSnapshot: Sendable {
   /// By slot.
   package var members = [MemberView](repeating: MemberView(), count: MemberIndex.limit)
   package var vips = [VIPView](repeating: VIPView(), count: VIPIndex.limit)
+  /// All later entries of `vips` are empty.
+  var filledVIPCount: Int = 0
   /// What member i hears of member j, at i × `MemberIndex.limit` + j, for the slots in use.
   package var links = [LinkView](repeating: LinkView(), count: MemberIndex.limit * MemberIndex.limit)
   /// Of member i over path j, at i × `Arrival.pathLimit` + j, for the slots and paths in use.

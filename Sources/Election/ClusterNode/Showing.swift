@@ -26,7 +26,9 @@ extension NodeCore {
         status.paths[hearer * Arrival.pathLimit + path] = view
       }
     }
-    for slot in 0..<VIPIndex.limit { status.vips[slot] = vipView(VIPIndex(slot), now: now) }
+    // Slots that a reload has emptied are cleared once.
+    let filledCount: Int = exchange(&status.filledVIPCount, with: vipCount)
+    for slot in 0..<max(vipCount, filledCount) { status.vips[slot] = vipView(VIPIndex(slot), now: now) }
     for slot in 0..<vipCount {
       for member in 0..<memberCount {
         let isThere = member == selfIndex.value || members.isAlive(MemberIndex(member))

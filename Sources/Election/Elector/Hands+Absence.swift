@@ -10,7 +10,7 @@ extension Hands {
   /// Runs after removals. `acquire` withdraws the statement before it adds an address.
   func noteAbsentAddresses() {
     guard let deadlines else { return }
-    for index in names.vips.indices where names.vips[index]?.servers == .leaseHolder {
+    for index in vipSlots where names.vips[index]?.servers == .leaseHolder {
       guard let vip = names.vips[index], let slot = gateSlot(VIPIndex(index)) else { continue }
       func isOfVIP(_ address: InterfaceAddress) -> Bool {
         vip.addresses.contains { $0.address == address.prefix.address }

@@ -22,7 +22,7 @@ extension Hands {
 
   /// A VIP on another interface than the cluster's only one is not reached while its own has no carrier.
   func tellVIPCarriers() {
-    for slot in names.vips.indices {
+    for slot in vipSlots {
       guard let vip = names.vips[slot] else { continue }
       let up =
         plan.configuration.interfaces == [vip.interface] || interfaces[vip.interface]?.hasCarrier ?? false

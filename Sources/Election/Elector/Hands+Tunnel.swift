@@ -62,7 +62,7 @@ extension Hands {
       if isAlive { tunnel.seats[seat]?.hasOurKey = snapshot.members[seat].hasOurKey }
     }
     tunnel.joinedVIPs = []
-    for case (let slot, let vip?) in names.vips.enumerated() where vip.servers == .all {
+    for case (let slot, let vip?) in names.vips[vipSlots].enumerated() where vip.servers == .all {
       let view = snapshot.vips[slot]
       if let holder = view.holder?.value, let seat = tunnel.seats[holder] {
         guard seat.peer.isReached, view.otherAddresses >> UInt64(holder) & 1 == 0 else { continue }

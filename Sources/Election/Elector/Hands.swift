@@ -27,7 +27,9 @@ final class Hands: @unchecked Sendable {
   private let poller: Poller
   let reporter: Reporter
   var plan: ElectorPlan
-  var names: NameTable
+  var names: NameTable { didSet { vipSlots = 0..<max(vipSlots.upperBound, names.vipSlotCount) } }
+  /// Covers every slot that has ever had a VIP, so it also covers what a removed VIP has left. Periodic scans stop at its end.
+  private(set) var vipSlots: Range<Int>
   var interfaces: Interfaces
   /// Addresses on this node's interfaces that are not ours, as last heard.
   var otherAddresses: [InterfaceAddress]
@@ -108,6 +110,7 @@ final class Hands: @unchecked Sendable {
     self.reporter = reporter
     self.plan = plan
     self.names = names
+    vipSlots = 0..<names.vipSlotCount
     self.interfaces = interfaces
     self.deadlines = deadlines
     self.otherAddresses = otherAddresses

@@ -80,7 +80,7 @@ extension Hands {
     // What another program removed is noticed as such, and not put back in silence.
     readNetwork()
     prolongTurn = (prolongTurn + 1) % Self.prolongTurns
-    for slot in stride(from: prolongTurn, to: VIPIndex.limit, by: Self.prolongTurns) {
+    for slot in stride(from: prolongTurn, to: vipSlots.upperBound, by: Self.prolongTurns) {
       for address in held[slot] ?? [] where !putBacks.isPausing(address) {
         do throws(SystemError) { try add(address) } catch { reporter.warn("\(error)") }
       }
@@ -88,8 +88,10 @@ extension Hands {
       addRoutes(of: VIPIndex(slot))
     }
     retryRefusedRoutes()
-    if now >= countConnectionsAt, connections.contains(where: { $0.kept != nil }) { countKeptConnections(now: now) }
-    for slot in connections.indices where connections[slot].kept != nil {
+    if now >= countConnectionsAt, connections[vipSlots].contains(where: { $0.kept != nil }) {
+      countKeptConnections(now: now)
+    }
+    for slot in vipSlots where connections[slot].kept != nil {
       if slot % Self.prolongTurns == prolongTurn || connections[slot].hasEnded { prolongKept(VIPIndex(slot), now: now) }
     }
     prolongAt = now + Self.prolongEvery
@@ -97,7 +99,7 @@ extension Hands {
 
   /// How long until then; nil while nothing is held.
   func prolongWait(now: Instant) -> TimeSpan? {
-    held.contains { $0 != nil } || connections.contains { $0.kept != nil } ? max(.zero, prolongAt - now) : nil
+    vipSlots.contains { held[$0] != nil || connections[$0].kept != nil } ? max(.zero, prolongAt - now) : nil
   }
 
   func release(_ vip: VIPIndex) {

@@ -32,7 +32,7 @@ extension Hands {
     if plan.addresses[0].family == .v4, twin.takeProbe(heldSince: startedAt, now: now) {
       probe(plan.addresses[0], through: interfaces[plan.configuration.interfaces[0]])
     }
-    for slot in held.indices {
+    for slot in vipSlots {
       guard let addresses = held[slot], let since = acquiringSince[slot], names.vips[slot]?.announcement ?? .arp == .arp
       else {
         continue

@@ -97,7 +97,7 @@ extension Hands {
   /// failure.
   var hostFaults: [String] {
     let mayHold = plan.configuration.members.contains { $0.name == plan.configuration.node && $0.role == .voter }
-    let used = plan.configuration.interfaces + (mayHold ? names.vips.compactMap { $0?.interface } : [])
+    let used = plan.configuration.interfaces + (mayHold ? names.vips[vipSlots].compactMap { $0?.interface } : [])
     let missing = Set(used).filter { interfaces[$0] == nil }.sorted().map { "there is no interface \($0)" }
     let gone = plan.addresses.filter { own in !otherAddresses.contains { $0.prefix.address == own } }
     let faults =

@@ -17,8 +17,8 @@ extension Hands {
     let unixAtTaking = Clock.unixNanoseconds - (Clock.monotonic - takenAt).nanoseconds
     reportLinksIfDue(picture.snapshot)
     var pathNews = PathNews()
-    var status: ElectorStatus = picture.snapshot.status(members: names.members, vips: names.vips.map { $0?.name }) {
-      slot, row in
+    let vipNames: [String?] = names.vips[vipSlots].map { $0?.name }
+    var status: ElectorStatus = picture.snapshot.status(members: names.members, vips: vipNames) { slot, row in
       let view = picture.snapshot.vips[slot]
       let claimant = claimant(of: slot, picture.snapshot)
       // What this node has not heard itself began it does not know when.

@@ -59,6 +59,9 @@ struct NameTable: Sendable {
   var vips: [VIPConfiguration?]
 
   /// Allocates; for starts and reloads.
+  /// No slot from here on has a VIP.
+  var vipSlotCount: Int { vips.lastIndex { $0 != nil }.map { $0 + 1 } ?? 0 }
+
   init(of node: borrowing ClusterNode<HeartbeatAuthenticator>, configuration: ElectorConfiguration) {
     members = (0..<MemberIndex.limit).map { node.memberName(MemberIndex($0)) }
     vips = []
