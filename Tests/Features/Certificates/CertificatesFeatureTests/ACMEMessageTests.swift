@@ -10,6 +10,14 @@ import Testing
 @testable import CertificatesFeature
 
 @Suite("ACME on the channel") struct ACMEMessageTests {
+  @Test func `only a report that differs from the peer's last one is news`() throws {
+    let (peer, now): (NodeName, Instant) = (try #require(NodeName("n2")), Instant(nanoseconds: 0))
+    let lacking = CertificateGaps.Report(missing: [.init(listener: "web", name: "example.com")])
+    var gaps = CertificateGaps()
+    let news: [Bool] = [lacking, lacking, CertificateGaps.Report()].map { gaps.receive($0, from: peer, now: now) }
+    #expect(news == [true, false, true])
+  }
+
   @Test("reports with the longest names and causes fit their frames") func fits() throws {
     let node = try #require(NodeName(String(repeating: "n", count: 63)))
     let cause = String(repeating: "x", count: 5_000)
