@@ -21,10 +21,12 @@ listeners:
     routes:
       - {match: {path: /narrow}, pool: narrow}
       - {match: {path: /h2}, pool: h2}
+      - {match: {path: /one-h2}, pool: one-h2}
 pools:
   told: {servers: {s1: {address: $b1:8080, proxy_protocol: v1}}, check: none}
   narrow: {servers: {s1: {address: $b1:8081, proxy_protocol: v1, max_connections: 1}}, check: none}
   h2: {servers: {s1: {address: $b1:8082, proxy_protocol: v1}}, check: none, protocol: h2}
+  one-h2: {servers: {s1: {address: $b1:8083, proxy_protocol: v1, max_connections: 1}}, check: none, protocol: h2}
 """
 
 
@@ -42,7 +44,7 @@ def site():
     with Site() as site:
         site.serve(8080, tell)
         site.serve(8081, tell)
-        site.listen(8082)
+        site.listen(8082, 8083)
         yield site.start(CONFIGURATION)
 
 
@@ -110,3 +112,14 @@ def test_a_kept_connection_gives_way_to_another_client(site):
     clients = [site.connect(81) for _ in range(4)]
     # Each request finds the only place taken by the last client, whose connection must therefore be gone when it returns.
     assert len({get(site, wire, "/narrow") for wire in clients * 3}) >= 10
+
+
+def test_a_kept_connection_of_http2_gives_way_too(site):
+    for client in [site.connect(81), site.connect(81)] * 3:
+        client.send("GET /one-h2 HTTP/1.1\r\nHost: h\r\n\r\n")
+        # No request finds its client's last connection, so each opens a new one.
+        wire = site.accept(8083)
+        assert int(wire.until(b"\r\n").split()[4]) == client.connection.getsockname()[1]
+        server = Peer(wire, is_client=False)
+        server.answer(server.next_request())
+        assert client.response()[0].status == 200

@@ -128,3 +128,72 @@ def test_a_server_that_speaks_first_waits_for_no_packet(site, version, port):
         return time.monotonic() - began < HOLD_SECONDS
 
     assert happens(attempt)
+
+
+def delayed_acks(process):
+    """How many ACKs the node has sent only when their timer expired."""
+    with open(f"/proc/{process}/net/netstat") as table:
+        return int(dict(zip(table.readline().split(), table.readline().split(), strict=True))["DelayedACKs"])
+
+
+def send_with_nagle(wire, data, cut):
+    """The second part leaves only when the first is acknowledged."""
+    wire.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 0)
+    wire.connection.sendall(data[:cut])
+    wire.connection.sendall(data[cut:])
+
+
+def never_waits(site, exchange):
+    """A busy machine hides the delay in some tries and causes it in others, so most tries decide."""
+    balancer = site.agent.balancer
+
+    def attempt():
+        before = delayed_acks(balancer)
+        exchange()
+        after = delayed_acks(balancer)
+        site.hang_up()
+        return after == before
+
+    return sum(attempt() for _ in range(TRIES)) > TRIES // 2
+
+
+@pytest.mark.parametrize("port, cut", [(80, 5), (80, -2), (81, -2)])
+def test_a_response_in_two_parts_waits_for_no_ack(site, port, cut):
+    def exchange():
+        with paused(site):
+            client = site.connect(port)
+            client.send(request())
+        server = site.accept(8080)
+        server.head()
+        send_with_nagle(server, answer(), cut)
+        assert client.response()[1] == b"ok"
+
+    assert never_waits(site, exchange)
+
+
+def test_a_servers_handshake_in_two_parts_waits_for_no_ack(site):
+    context = server_context(WWW)
+
+    def exchange():
+        site.connect(82).send(request())
+        server = SecureWire(site.accept(8443), context)
+        server.incoming.write(server.connection.recv(65536))
+        send_with_nagle(server, server.hello(), 100)
+        server.handshake(holds_last_flight=True).head()
+
+    assert never_waits(site, exchange)
+
+
+@pytest.mark.parametrize("port, cut", [(443, 5), (443, -2), (444, -2)])
+def test_a_request_that_begins_with_the_handshakes_end_waits_for_no_ack(site, port, cut):
+    context, message = client_context(), request(method="PUT", fields="Content-Length: 2\r\n") + b"ok"
+
+    def exchange():
+        client = site.prepare(port, context).handshake(holds_last_flight=True)
+        first = client.seal(message[:cut])
+        send_with_nagle(client, first + client.seal(message[cut:]), len(first))
+        server = site.accept(8080)
+        server.head()
+        assert server.take(2) == b"ok"
+
+    assert never_waits(site, exchange)

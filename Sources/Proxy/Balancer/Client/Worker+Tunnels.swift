@@ -182,6 +182,7 @@ extension Worker {
     var spliced = 0
     // Protocols behind a 101 mark their own end, and browsers send no close_notify.
     let tellsCuts = !snapshot.listeners[Int(client.pointee.listener)].isHTTP
+    let serverHasSent = upstream.pointee.stream.mayRead
     let up = pass(&client.pointee.stream, &upstream.pointee.stream, &upCount, &spliced, tellsCuts)
     let down =
       up.isFailure ? up : pass(&upstream.pointee.stream, &client.pointee.stream, &downCount, &spliced, tellsCuts)
@@ -198,6 +199,8 @@ extension Worker {
       closeClient(index, client, abortively: false)
       return
     }
+    if serverHasSent { upstream.pointee.stream.acknowledge() }
+    client.pointee.stream.acknowledge()
     if !client.pointee.exchange.deliversBeforeReset { client.pointee.idleSince = tick }
     client.pointee.exchange.deliversBeforeReset = up == .delivers || down == .delivers
     // No event tells of the delivery. The looks become rarer while it takes long.

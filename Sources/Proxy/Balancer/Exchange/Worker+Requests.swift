@@ -133,6 +133,7 @@ extension Worker {
         if client.pointee.hasServed { timers.set(index, tick &+ listener.pointee.requestHead) }
       }
       client.pointee.stream.hold(receiveStart, count, &buffers)
+      client.pointee.stream.acknowledge()
       return client.pointee.stream.mayRead ? .goesOn : .stops
     case .fault(let fault):
       if listener.pointee.takesPlainHTTP2 && beginHTTP2(index, client, count) == .taken {

@@ -44,6 +44,7 @@ extension Worker {
         case .bytes(let received): count &+= received
         case .blocked:
           upstream.pointee.stream.hold(receiveStart, count, &buffers)
+          upstream.pointee.stream.acknowledge()
           return
         case .ended:
           serverEnded(index, upstream)
@@ -64,8 +65,9 @@ extension Worker {
       }
       if upstream.pointee.generation != generation { return }
       switch upstream.pointee.phase {
-      case .head, .body: continue
+      case .head, .body: upstream.pointee.stream.acknowledge()
       case .tunnel:
+        upstream.pointee.stream.acknowledge()
         relay(place, client)
         return
       default: return

@@ -1,6 +1,6 @@
 // Bounds the kernel's memory for a stream whose receiver is slower than its sender. The receiver's socket has an `UnsentLimit`.
 // The sender's receive window is limited too, because the kernel takes each large read for a sign of a fast path, and would
-// enlarge the buffer to megabytes. That limit ends whenever the sender runs dry, so a distant sender gets the window that it needs.
+// enlarge the buffer to megabytes. That `ReceiveLimit` is lifted whenever the sender runs dry.
 
 internal import Kernel
 internal import Primitives
@@ -14,8 +14,7 @@ extension Transport {
   /// The kernel, or the stream's queue, has not taken everything.
   @inline(never)
   mutating func noteFull() {
-    let now = UInt32(truncatingIfNeeded: Clock.monotonic.nanoseconds / 1_000_000)
-    if unsent.noteFull(atMillisecond: now) { applyUnsentLimit() }
+    if unsent.noteFull(atMillisecond: Self.millisecond) { applyUnsentLimit() }
   }
 
   @inline(never)
@@ -27,18 +26,35 @@ extension Transport {
   @inline(__always)  // once per read of a body or tunnel
   mutating func keepPace(with receiver: borrowing Transport) {
     if receiver.output.isEmpty {
-      if receiveLimit != 0 && !mayRead { limitReceiving(to: 0) }
+      if receiveLimit.isAhead && !mayRead { noteDry() }
     } else {
-      let limit = max(UnsentLimit.smallest, receiver.unsent.byteCount)
-      limitReceiving(to: limit < UnsentLimit.largest ? 2 * limit : 0)
+      noteAhead(of: receiver.unsent)
     }
   }
 
-  /// 0 ends the limit. A stream of HTTP/2 has its own flow control.
   @inline(never)
-  mutating func limitReceiving(to byteCount: Int32) {
-    if byteCount == receiveLimit || descriptor < 0 { return }
-    receiveLimit = byteCount
-    StreamSocket.limitReceiveWindow(descriptor, to: byteCount == 0 ? nil : byteCount)
+  private mutating func noteAhead(of unsent: UnsentLimit) {
+    changeReceiveLimit { $0.noteFull(unsent, atMillisecond: Self.millisecond) }
   }
+
+  @inline(never)
+  mutating func noteDry() { changeReceiveLimit { $0.noteDry(atMillisecond: Self.millisecond) } }
+
+  /// The connection's next bytes may be for another receiver.
+  @inline(__always)  // once per response
+  mutating func endPacing() {
+    if receiveLimit.window != 0 { changeReceiveLimit { $0 = ReceiveLimit() } }
+  }
+
+  /// A stream of HTTP/2 has its own flow control.
+  @inline(never)
+  private mutating func changeReceiveLimit(_ change: (inout ReceiveLimit) -> Void) {
+    if descriptor < 0 { return }
+    let before = receiveLimit.byteCount
+    change(&receiveLimit)
+    let after = receiveLimit.byteCount
+    if after != before { StreamSocket.limitReceiveWindow(descriptor, to: after == 0 ? nil : after) }
+  }
+
+  private static var millisecond: UInt32 { UInt32(truncatingIfNeeded: Clock.monotonic.nanoseconds / 1_000_000) }
 }

@@ -47,9 +47,11 @@ extension Transport {
   ) -> Int {
     let wasEstablished: Bool = session.isEstablished
     let count = session.open(ciphertext, into: destination)
+    let holdsFlight = !wasEstablished && session.sendsContentNext(hasReceivedContent: count > 0)
+    // The flight would have carried the ACK.
+    if holdsFlight { delaysACK = true }
     // A broken socket shows at the next read.
-    _ = sendRecords(
-      session, &pool, moreFollows: !wasEstablished && session.sendsContentNext(hasReceivedContent: count > 0))
+    _ = sendRecords(session, &pool, moreFollows: holdsFlight)
     if case .open = session.status { return count }
     hasLeft = peerClosed
     // No event will tell of an end that has been received already.

@@ -47,11 +47,12 @@ struct Transport {
   var isOver = false
   /// We have ended our direction.
   var hasShutDown = false
+  /// A packet was saved at the connection's start, and so the kernel delays its next ACK by 40 ms.
+  var delaysACK = false
   /// Bytes that the kernel had still to bring to the peer when that was last noted.
   var undelivered: Int32 = 0
   var unsent = UnsentLimit()
-  /// The largest window that the peer is offered; 0: the kernel decides. See Transport+Pacing.swift.
-  var receiveLimit: Int32 = 0
+  var receiveLimit = ReceiveLimit()
   /// In the worker's list of streams to go on with after the batch.
   var isDeferred = false
   /// Read, but not yet taken by the layer above.
@@ -91,6 +92,14 @@ struct Transport {
     noteRead(StreamSocket.receive(descriptor, destination, room), room)
   }
 
+  /// More is expected of the peer. With Nagle's algorithm it sends that only once its last bytes are acknowledged.
+  @inline(__always)  // nearly always one compare
+  mutating func acknowledge() {
+    guard delaysACK, !peerClosed else { return }
+    delaysACK = false
+    StreamSocket.acknowledgeAtOnce(descriptor)
+  }
+
   /// Whether bytes, or the end, wait to be read. Nothing is taken.
   var hasInput: Bool { inputIsUntried || holdsPartOfRecord || http2?.hasInput ?? StreamSocket.hasInput(descriptor) }
   var isDelivered: Bool { StreamSocket.undelivered(descriptor) == 0 }
@@ -106,7 +115,7 @@ struct Transport {
       return .bytes(count)
     }
     mayRead = false
-    if receiveLimit != 0 { limitReceiving(to: 0) }
+    if receiveLimit.isAhead { noteDry() }
     if count == 0 && !isBrokenOff {
       peerClosed = true
       hasEnded = true

@@ -8,16 +8,16 @@ internal import TLS
 
 extension Worker {
   /// A socket that is connected or about to be, or a negative error number.
-  func beginConnecting(to server: ServerSlot, at address: SocketAddress, for client: Client) -> Int32 {
+  func beginConnecting(to address: SocketAddress, delaysACK: Bool) -> Int32 {
     let raw = StreamSocket.open(v4: address.isV4)
     if raw < 0 { return raw }
     StreamSocket.sendWithoutDelay(raw)
-    if speaksFirst(to: server, for: client) { StreamSocket.acknowledgeLater(raw) }
+    if delaysACK { StreamSocket.acknowledgeLater(raw) }
     return StreamSocket.connect(raw, to: address)
   }
 
   /// Whether bytes are ready to carry the last ACK of TCP's handshake. Without any, the server would wait 200 ms for that ACK.
-  private func speaksFirst(to server: ServerSlot, for client: Client) -> Bool {
+  func speaksFirst(to server: ServerSlot, for client: Client) -> Bool {
     client.pointee.phase != .tunnel || !client.pointee.stream.input.isEmpty || snapshot.servers[server].tls != nil
       || snapshot.servers[server].proxyHeader != nil
       || client.pointee.stream.tls == nil && client.pointee.stream.hasInput
@@ -65,8 +65,9 @@ extension Worker {
   }
 
   private mutating func shakeHands(_ index: UpstreamIndex, _ upstream: Upstream) {
+    let hasRead = upstream.pointee.stream.mayRead
     switch upstream.pointee.stream.shakeHands(area: receiveStart, &buffers) {
-    case .goesOn: break
+    case .goesOn: if hasRead { upstream.pointee.stream.acknowledge() }
     case .complete: upstreamIsOpen(index, upstream)
     case .failed:
       let client = clients[upstream.pointee.client]

@@ -23,6 +23,7 @@ extension Worker {
     client.pointee.upstream = .nobody
     client.pointee.pinned = index
     changePhase(of: upstream, by: .pinned)
+    upstream.pointee.stream.endPacing()
     upstream.pointee.isReused = true
     timers.set(serverTimer(index), tick &+ snapshot.pools[snapshot.servers[server].pool].idle)
     giveBack(server)

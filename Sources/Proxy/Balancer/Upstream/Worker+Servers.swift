@@ -65,7 +65,6 @@ extension Worker {
       if !found.exists && limit > 0 { found = takeShared(server, reuse) }
     }
     if !found.exists {
-      if limit > 0 { makeRoom(server, limit) }
       let opened = openServer(server, for: client)
       guard case .upstream(let new) = opened else {
         giveBack(server)
@@ -129,6 +128,7 @@ extension Worker {
   }
 
   mutating func openServer(_ server: ServerSlot, for client: Client) -> Connected {
+    if case let limit = snapshot.servers[server].limit, limit > 0 { makeRoom(server, limit) }
     let opened = dial(server, for: client, isLastTry: false)
     if opened != .exhausted { return opened }
     closeAllIdleServers()
@@ -141,7 +141,8 @@ extension Worker {
       guard let port = UInt16(exactly: Int(client.pointee.localPort) + offset) else { return .refused }
       address = SocketAddress(Endpoint(address: address.address, port: port))
     }
-    let raw = beginConnecting(to: server, at: address, for: client)
+    let delaysACK = speaksFirst(to: server, for: client)
+    let raw = beginConnecting(to: address, delaysACK: delaysACK)
     if raw < 0 {
       if isLastTry, StreamSocket.isExhausted(raw) { noteShortage(raw, towards: server) }
       return StreamSocket.isRefused(raw)
@@ -149,7 +150,10 @@ extension Worker {
     }
     shared.serverLoads[server].open.wrappingAdd(1, ordering: .relaxed)
     let opened = adopt(raw, server)
-    if case .upstream(let index) = opened { scheduleKeepalives(index, for: client) }
+    if case .upstream(let index) = opened {
+      upstreams[index].pointee.stream.delaysACK = delaysACK
+      scheduleKeepalives(index, for: client)
+    }
     return opened
   }
 
@@ -232,6 +236,7 @@ extension Worker {
     let server = upstream.pointee.server
     clients[client].pointee.upstream = .nobody
     upstream.pointee.client = .nobody
+    if reuse { upstream.pointee.stream.endPacing() }
     // Before it is given back: who gets its place then finds the connection, or does not count it.
     if reuse && snapshot.servers[server].proxyHeader != nil {
       keep(index, upstream, for: connection(of: client))

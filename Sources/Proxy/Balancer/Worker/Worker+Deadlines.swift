@@ -55,6 +55,7 @@ extension Worker {
 
   /// The body is read: the client's time runs, or the server's to say that the body is wanted.
   mutating func awaitBody(_ index: ClientIndex, _ client: Client) {
+    client.pointee.stream.acknowledge()
     client.pointee.idleSince = tick
     timers.set(index, tick &+ bodySpan(client))
   }
