@@ -44,7 +44,7 @@ enum Document {
   static let maximumDepth = 32
   static let maximumValueCount = 50_000
   /// Of all keys and values. It also holds once `defaults` have been applied.
-  static let maximumTextByteCount = 4 << 20
+  static let maximumTextByteCount = 16 << 20
   /// Each value below a key has that key in its path.
   static let maximumKeyByteCount = 1_024
 
@@ -113,7 +113,7 @@ private struct TreeBuilder {
       throw Problem.excess(position, "the file has more than \(Document.maximumValueCount) values", remedy)
     }
     guard byteCount <= Document.maximumTextByteCount else {
-      throw Problem.excess(position, "the file has more than 4 MiB of text once its aliases are expanded", remedy)
+      throw Problem.excess(position, "the file has more than 16 MiB of text once its aliases are expanded", remedy)
     }
     guard depth + node.height <= Document.maximumDepth else {
       throw Problem.excess(

@@ -16,7 +16,7 @@ extension Reader {
     if merged?.root.textByteCount ?? 0 > Document.maximumTextByteCount {
       return addExcess(
         root.pairs.first { $0.key == "defaults" }?.keyPosition ?? root.position,
-        "the file has more than 4 MiB of text once its listeners and pools have inherited the defaults",
+        "the file has more than 16 MiB of text once its listeners and pools have inherited the defaults",
         "move long values from defaults to the entries that need them")
     }
     remarks += merged?.remarks ?? []

@@ -132,8 +132,13 @@ final class Reader {
       return nil
     }
     guard pairs.count <= maximum else {
-      addExcess(
-        pairs[maximum].keyPosition, "\(field.path) has \(pairs.count) entries", "at most \(maximum) are supported")
+      let (message, remedy) = ("\(field.path) has \(pairs.count) entries", "at most \(maximum) are supported")
+      // A key that is indented too far can overfill a small map, and the other problems then show that.
+      if pairs.count > 256 {
+        addExcess(pairs[maximum].keyPosition, message, remedy)
+      } else {
+        add(pairs[maximum].keyPosition, message, remedy)
+      }
       return nil
     }
     return pairs.compactMap { pair in

@@ -59,11 +59,11 @@ import Testing
 
   @Test(arguments: ["*a", "{*a : 1}", "{<<: *a}"])
   func `aliases of a long text are refused at the one that exceeds the limit`(_ use: String) {
-    let long: String = use == "{*a : 1}" ? String(repeating: "x", count: 1_000) : String(repeating: "x", count: 100_000)
-    let lines = errors("a: &a \(long)\nb:\n" + String(repeating: "- \(use)\n", count: 5_000))
+    let long: String = String(repeating: "x", count: use == "{*a : 1}" ? 1_024 : 100_000)
+    let lines = errors("a: &a \(long)\nb:\n" + String(repeating: "- \(use)\n", count: 16_500))
     #expect(lines.count == 1)
-    #expect(lines[0].contains("more than 4 MiB of text once its aliases are expanded"))
-    #expect(lines[0].hasPrefix(long.count == 1_000 ? "afloat.yaml:4192:" : "afloat.yaml:43:"))
+    #expect(lines[0].contains("more than 16 MiB of text once its aliases are expanded"))
+    #expect(lines[0].hasPrefix(long.count == 1_024 ? "afloat.yaml:16370:" : "afloat.yaml:169:"))
   }
 
   @Test(arguments: [31, 32]) func `a chain of aliases counts as nesting`(_ length: Int) {
@@ -71,10 +71,10 @@ import Testing
     #expect(lines.contains { $0.contains("nests deeper than 32 levels") } == (length == 32))
   }
 
-  @Test(arguments: [10, 100]) func `inherited defaults count as text`(_ poolCount: Int) {
+  @Test(arguments: [100, 200]) func `inherited defaults count as text`(_ poolCount: Int) {
     let defaults: String = "defaults: {pools: {check: {http: /\(String(repeating: "x", count: 100_000))}}}\n"
     let lines = errors(defaults + "pools:\n" + (0..<poolCount).map { "  p\($0): {}\n" }.joined())
-    #expect(lines.contains { $0.hasPrefix("afloat.yaml:1:1: the file has more than 4 MiB") } == (poolCount == 100))
+    #expect(lines.contains { $0.hasPrefix("afloat.yaml:1:1: the file has more than 16 MiB") } == (poolCount == 200))
   }
 
   @Test func `a long key is refused`() {

@@ -171,7 +171,7 @@ class Site:
     def refuse_reload(self) -> Cost:
         def work() -> None:
             status, body = self.request("POST", "/v1/reload", "{}")
-            assert status != 200 and b"more than 4 MiB" in body, body[:300]
+            assert status != 200 and b"more than 16 MiB" in body, body[:300]
 
         self.first.write(inputs.excesses()["aliases of a long text"][0]["afloat.yaml"])
         return self.measure(work)
