@@ -11,13 +11,15 @@ struct ForeignClaims: Sendable {
   static let defendInterval = TimeSpan.seconds(10)
   /// After a gain the former holder's last packets may still be on their way.
   static let grace = TimeSpan.seconds(1)
-  /// `status` tells of it for so long.
+  /// `status` tells of it for so long, unless probes can show its end.
   static let shownFor = TimeSpan.seconds(30)
   /// Shorter than `shownFor`, so that a lasting duplicate stays in `status`.
   static let probeInterval = TimeSpan.seconds(12)
 
   /// Clients may follow the duplicate until it is gone, so its end is looked for this often.
   static let disputedProbeInterval = TimeSpan.seconds(1)
+  /// A probed duplicate stays in `status` for so long after its last response. The agent needs 3 s to report two holders.
+  static let probedShownFor = TimeSpan.milliseconds(2_500)
   /// A duplicate that has not responded to the probes for this long is gone.
   static let goneAfter = TimeSpan.seconds(3)
   /// Longer than `defendInterval`, so that the other holder has won the clients back before a cut-off node yields.
@@ -33,10 +35,13 @@ struct ForeignClaims: Sendable {
   /// Since the last defence.
   private var count = 0
   private var isDisputed = false
+  private var isProbed = false
   private var disputedSince = Instant(nanoseconds: 0)
 
   /// A claim. What to do about it now: nil is nothing, else how many claims since the last defence this one stands for.
-  mutating func note(_ sender: MACAddress, now: Instant) -> Int? {
+  /// `isProbed`: the claimed address is an IPv4 VIP, whose duplicate would respond to a probe every second.
+  mutating func note(_ sender: MACAddress, isProbed: Bool = false, now: Instant) -> Int? {
+    self.isProbed = isProbed || self.isProbed && isDisputed && sender == claimant
     if sender != claimant { member = nil }
     if sender != claimant || !isDisputed { disputedSince = now }
     claimant = sender
@@ -67,5 +72,7 @@ struct ForeignClaims: Sendable {
   }
 
   func hasLasted(now: Instant) -> Bool { isDisputed && now >= disputedSince + Self.yieldAfter }
-  func isShown(now: Instant) -> Bool { seenAt.map { now < $0 + Self.shownFor } ?? false }
+  func isShown(now: Instant) -> Bool {
+    seenAt.map { now < $0 + (isProbed ? Self.probedShownFor : Self.shownFor) } ?? false
+  }
 }

@@ -136,7 +136,7 @@ extension Hands {
       if search.noteAnswer(slot: slot, now: now) != .tooSoon { tellNode(.command(.answeredElsewhere(VIPIndex(slot)))) }
       return
     }
-    let count = claims[slot].note(claim.claimant, now: now)
+    let count = claims[slot].note(claim.claimant, isProbed: claim.address.family == .v4, now: now)
     // Only a fresh claim makes this node yield, so two cut-off holders do not both let go.
     if isCutOff, let member = claims[slot].member {
       guard claims[slot].hasLasted(now: now) else { return }
