@@ -137,13 +137,28 @@ package enum StreamSocket {
     setsockopt(raw, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &value, socklen_t(MemoryLayout<Int32>.size))
   }
 
-  /// The kernel offers the peer a window of `byteCount` bytes at most, and stops enlarging the receive buffer. Nil ends both.
-  /// Before Linux 5.14 the buffer cannot be locked, and the window widens again whenever the buffer grows.
+  /// The kernel offers the peer a window of `byteCount` bytes at most, until it next enlarges the receive buffer. Nil: no limit.
   package static func limitReceiveWindow(_ raw: Int32, to byteCount: Int32?) {
-    let (bufferLockOption, receiveBufferLock): (Int32, Int32) = (72, 2)  // SO_BUF_LOCK, SOCK_RCVBUF_LOCK
-    var (locks, window) = (byteCount == nil ? 0 : receiveBufferLock, byteCount ?? 1 << 30)
-    setsockopt(raw, SOL_SOCKET, bufferLockOption, &locks, socklen_t(MemoryLayout<Int32>.size))
+    var window: Int32 = byteCount ?? 1 << 30
     setsockopt(raw, Int32(IPPROTO_TCP), TCP_WINDOW_CLAMP, &window, socklen_t(MemoryLayout<Int32>.size))
+  }
+
+  /// The kernel does not enlarge a locked buffer. Before Linux 5.14 the call has no effect.
+  package static func lockReceiveBuffer(_ raw: Int32, _ isLocked: Bool) {
+    let (bufferLockOption, receiveBufferLock): (Int32, Int32) = (72, 2)  // SO_BUF_LOCK, SOCK_RCVBUF_LOCK
+    var locks: Int32 = isLocked ? receiveBufferLock : 0
+    setsockopt(raw, SOL_SOCKET, bufferLockOption, &locks, socklen_t(MemoryLayout<Int32>.size))
+  }
+
+  /// In microseconds; `UInt32.max` if it is unknown.
+  package static func shortestRoundTrip(_ raw: Int32) -> UInt32 {
+    // The last word is `tcpi_min_rtt`, which glibc's `tcp_info` lacks.
+    var words: [38 of UInt32] = .init(repeating: .max)
+    withUnsafeMutableBytes(of: &words) { bytes in
+      var length = socklen_t(bytes.count)
+      _ = getsockopt(raw, Int32(IPPROTO_TCP), TCP_INFO, bytes.baseAddress, &length)
+    }
+    return words[37]
   }
 
   /// TCP keepalive: after `seconds` without a packet the other side is asked whether it is there, four times within as long again.

@@ -1,6 +1,7 @@
 // Bounds the kernel's memory for a stream whose receiver is slower than its sender. The receiver's socket has an `UnsentLimit`.
 // The sender's receive window is limited too, because the kernel takes each large read for a sign of a fast path, and would
-// enlarge the buffer to megabytes. That `ReceiveLimit` is lifted whenever the sender runs dry.
+// enlarge the buffer to megabytes. That `ReceiveLimit` is lifted whenever the sender runs dry. `SenderProbation` covers the time
+// before the receiver is full.
 
 internal import Kernel
 internal import Primitives
@@ -44,6 +45,30 @@ extension Transport {
   @inline(__always)  // once per response
   mutating func endPacing() {
     if receiveLimit.window != 0 { changeReceiveLimit { $0 = ReceiveLimit() } }
+    if probation.isLimited {
+      probation.pause()
+      applyProbation()
+    }
+  }
+
+  @inline(never)
+  mutating func reviewProbation() {
+    let (raw, wasLimited) = (descriptor, probation.isLimited)
+    probation.review(atMillisecond: Self.millisecond) {
+      raw >= 0 && StreamSocket.shortestRoundTrip(raw) <= SenderProbation.longestRoundTripMicroseconds
+    }
+    if probation.isLimited != wasLimited { applyProbation() }
+  }
+
+  @inline(never)
+  private func applyProbation() {
+    StreamSocket.lockReceiveBuffer(descriptor, probation.isLimited)
+    applyWindow()
+  }
+
+  private func applyWindow() {
+    let byteCount = probation.isLimited ? SenderProbation.window : receiveLimit.byteCount
+    StreamSocket.limitReceiveWindow(descriptor, to: byteCount == 0 ? nil : byteCount)
   }
 
   /// A stream of HTTP/2 has its own flow control.
@@ -52,8 +77,7 @@ extension Transport {
     if descriptor < 0 { return }
     let before = receiveLimit.byteCount
     change(&receiveLimit)
-    let after = receiveLimit.byteCount
-    if after != before { StreamSocket.limitReceiveWindow(descriptor, to: after == 0 ? nil : after) }
+    if receiveLimit.byteCount != before && !probation.isLimited { applyWindow() }
   }
 
   private static var millisecond: UInt32 { UInt32(truncatingIfNeeded: Clock.monotonic.nanoseconds / 1_000_000) }

@@ -53,6 +53,7 @@ struct Transport {
   var undelivered: Int32 = 0
   var unsent = UnsentLimit()
   var receiveLimit = ReceiveLimit()
+  var probation = SenderProbation()
   /// In the worker's list of streams to go on with after the batch.
   var isDeferred = false
   /// Read, but not yet taken by the layer above.
@@ -265,6 +266,7 @@ struct Transport {
   /// A stream that fills its reads may read more at a time. What the receiver leaves is kept, so this is also what a slow
   /// receiver costs; `Worker.tightBufferByteCount` bounds the sum.
   mutating func growWindow(readCount: Int, largest: Int32) {
+    if probation.noteRead(readCount) { reviewProbation() }
     if readCount >= Int(window) && window < largest { window &*= 2 }
   }
 
