@@ -18,7 +18,8 @@ struct ForeignClaims: Sendable {
 
   /// Clients may follow the duplicate until it is gone, so its end is looked for this often.
   static let disputedProbeInterval = TimeSpan.seconds(1)
-  /// A probed duplicate stays in `status` for so long after its last response. The agent needs 3 s to report two holders.
+  /// A probed duplicate that `mayBeDeafMember` stays in `status` for so long after its last response.
+  /// The agent needs 3 s to report two holders.
   static let probedShownFor = TimeSpan.milliseconds(2_500)
   /// A duplicate that has not responded to the probes for this long is gone.
   static let goneAfter = TimeSpan.seconds(3)
@@ -28,6 +29,8 @@ struct ForeignClaims: Sendable {
   private(set) var claimant = MACAddress(0)
   /// The member that it is, if it is one.
   var member: MemberIndex?
+  /// A member was deaf during the claim. Such a member claims for a moment, whereas a stranger may just ignore the probes.
+  var mayBeDeafMember = false
   var notices: ClaimNotices = ClaimNotices()
   private(set) var seenAt: Instant?
   private var defendedAt: Instant?
@@ -43,7 +46,7 @@ struct ForeignClaims: Sendable {
   mutating func note(_ sender: MACAddress, isProbed: Bool = false, now: Instant) -> Int? {
     self.isProbed = isProbed || self.isProbed && isDisputed && sender == claimant
     if sender != claimant { member = nil }
-    if sender != claimant || !isDisputed { disputedSince = now }
+    if sender != claimant || !isDisputed { (disputedSince, mayBeDeafMember) = (now, false) }
     claimant = sender
     seenAt = now
     count += 1
@@ -73,6 +76,6 @@ struct ForeignClaims: Sendable {
 
   func hasLasted(now: Instant) -> Bool { isDisputed && now >= disputedSince + Self.yieldAfter }
   func isShown(now: Instant) -> Bool {
-    seenAt.map { now < $0 + (isProbed ? Self.probedShownFor : Self.shownFor) } ?? false
+    seenAt.map { now < $0 + (isProbed && mayBeDeafMember ? Self.probedShownFor : Self.shownFor) } ?? false
   }
 }

@@ -6,6 +6,7 @@ import Election
 import Kernel
 import Membership
 import Primitives
+import Reporting
 import Wire
 
 extension Hands {
@@ -190,6 +191,8 @@ extension Hands {
     if claims[slot].member == nil {
       claims[slot].member = member(at: claims[slot].claimant).flatMap { names.memberIndex($0) }
     }
+    let peers = snapshot.livingSlots(names.members).filter { $0.name != plan.configuration.node }
+    if peers.contains(where: { !snapshot.members[$0.slot].hearsUs }) { claims[slot].mayBeDeafMember = true }
     let member = claims[slot].member?.value
     if let member, snapshot.members[member].state == .alive, snapshot.members[member].hearsUs,
       snapshot.vips[slot].rivals >> UInt64(member) & 1 == 0

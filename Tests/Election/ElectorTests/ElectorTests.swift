@@ -205,16 +205,18 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
     #expect(ends == [false, true, false])
   }
 
-  @Test func `a probed duplicate is shown only while it responds`() {
+  @Test(arguments: [true, false])
+  func `only a deaf member's duplicate vanishes once it ignores the probes`(_ isMemberDeaf: Bool) {
     let (start, rival) = (Instant(nanoseconds: 1_000_000_000), MACAddress(0x0200_5e00_5301))
     var claims = ForeignClaims()
     for second in Int64(0)..<5 {
       _ = claims.note(rival, isProbed: true, now: start + .seconds(second * 2))
+      claims.mayBeDeafMember = isMemberDeaf
       #expect(claims.isShown(now: start + .seconds(second * 2 + 2)))
     }
     // The same machine's claim to the VIP's IPv6 address comes last.
     _ = claims.note(rival, now: start + .seconds(8))
-    #expect(!claims.isShown(now: start + .seconds(11)))
+    #expect(claims.isShown(now: start + .seconds(11)) != isMemberDeaf)
   }
 
   @Test func `a claim after the holder's announcement needs a new notice, up to a limit`() {
