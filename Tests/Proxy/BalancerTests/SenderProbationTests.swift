@@ -32,4 +32,14 @@ import Testing
     }
     #expect(limits == [true, true, true, false])
   }
+
+  @Test("responses of a single read can prove a sender fast") func shortResponses() {
+    var probation = SenderProbation()
+    for _ in 0..<30 {
+      read(&probation, parts: 1, millisecondsApart: 0)
+      probation.pause()
+    }
+    let isDue = probation.noteRead(32 * 1024)
+    #expect(!isDue)
+  }
 }

@@ -34,8 +34,8 @@ package struct SenderProbation {
   package mutating func review(atMillisecond now: UInt32, isNear: () -> Bool) {
     switch phase {
     case .unknown: phase = isNear() ? .limited : .over
-    case .paused: return phase = .limited
-    case .limited: if now &- since <= Self.proofSpan { phase = .over }
+    case .paused where byteCount < Self.proofByteCount: return phase = .limited
+    case .paused, .limited: phase = now &- since <= Self.proofSpan ? .over : .limited
     case .over: break
     }
     (byteCount, since) = (0, now)
