@@ -65,6 +65,7 @@ extension SupervisorLoop {
       return adopt(pending)
     }
     let revision = expectAnswer(pending, .balancer)
+    balancer.complaint = nil
     let opened = pending.onlyServers ? [] : sockets.opened
     Privileges.atNormalPriority {
       tellBalancer(
