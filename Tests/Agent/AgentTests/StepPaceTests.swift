@@ -1,3 +1,5 @@
+// The agent's parts step seldom while nothing changes, and at once when something does.
+
 import AgentKit
 import Primitives
 import Testing

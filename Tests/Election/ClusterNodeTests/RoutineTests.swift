@@ -1,3 +1,5 @@
+// Only a heartbeat without news lets the peers sleep through it.
+
 import ClusterNode
 import Election
 import Membership

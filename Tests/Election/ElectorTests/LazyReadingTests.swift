@@ -1,3 +1,5 @@
+// The heartbeat thread reads every datagram at once after a bell, and during a flood.
+
 import Primitives
 import Testing
 

@@ -1,3 +1,5 @@
+// A status that repeats the one before need not wake the agent.
+
 import Control
 import Primitives
 import Testing

@@ -15,41 +15,38 @@ struct StuckBalancers {
 
   /// Each keeps its memory. At this limit, the supervisor waits for the end of one.
   private static let maximumCount: Int = 16
-
-  private var entries: [Entry] = []
-  fileprivate var checkedAt: Instant = Instant(nanoseconds: 0)
-
-  fileprivate var isEmpty: Bool { entries.isEmpty }
-  fileprivate var isFull: Bool { entries.count >= Self.maximumCount }
-  fileprivate mutating func add(_ process: consuming ChildProcess) { entries.append(Entry(process)) }
-
-  /// Their pidfds stay in the poller, with the token of the running balancer's.
-  mutating func reap() { entries.removeAll { $0.process.endedBecause() != nil } }
-}
-
-extension SupervisorLoop {
   /// A running balancer reports sooner, so it causes no check.
   private static let suspiciousSilence: TimeSpan = .seconds(2)
   /// The time in which a killed process usually ends, and between two checks of a silent one.
   private static let exitTime: TimeSpan = .seconds(1)
 
-  var nextStuckCheck: Instant {
-    guard balancer.isRunning, !stuckBalancers.isFull else { return .distantFuture }
+  private var entries: [Entry] = []
+  fileprivate var checkedAt: Instant = Instant(nanoseconds: 0)
+
+  fileprivate mutating func add(_ process: consuming ChildProcess) { entries.append(Entry(process)) }
+
+  /// Their pidfds stay in the poller, with the token of the running balancer's.
+  mutating func reap() { entries.removeAll { $0.process.endedBecause() != nil } }
+
+  func nextCheck(of balancer: borrowing Child) -> Instant {
+    guard balancer.isRunning, entries.count < Self.maximumCount else { return .distantFuture }
     if let killedAt: Instant = balancer.killedAt { return killedAt + Self.exitTime }
-    return max(balancer.lastHeard + Self.suspiciousSilence, stuckBalancers.checkedAt + Self.exitTime)
+    return max(balancer.lastHeard + Self.suspiciousSilence, checkedAt + Self.exitTime)
   }
 
   /// A stuck balancer's copies would keep these sockets listening. Without one, a close is enough, and spares a `.socket` unit.
-  func shutDownSockets(droppedBy next: ListeningSockets?) {
-    guard !stuckBalancers.isEmpty else { return }
+  func shutDown(_ sockets: ListeningSockets?, droppedBy next: ListeningSockets?) {
+    guard !entries.isEmpty else { return }
     let kept: Set<Endpoint> = Set((next?.groups ?? []).map(\.endpoint))
-    for group in supervisor.sockets?.groups ?? [] where !kept.contains(group.endpoint) {
+    for group in sockets?.groups ?? [] where !kept.contains(group.endpoint) {
       for raw in group.raws { try? ListeningSocket.setListening(raw, false) }
     }
   }
+}
 
+extension SupervisorLoop {
   func replaceStuckBalancer(_ now: Instant) {
-    guard now >= nextStuckCheck, let pid: Int32 = balancer.pid else { return }
+    guard now >= stuckBalancers.nextCheck(of: balancer), let pid: Int32 = balancer.pid else { return }
     guard balancer.killedAt != nil else {
       stuckBalancers.checkedAt = now
       // Another program has killed it. The second kill makes sure of that, and starts the wait.

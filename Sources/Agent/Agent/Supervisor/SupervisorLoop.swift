@@ -236,7 +236,7 @@ final class SupervisorLoop {
   private var nextDeadline: Instant {
     var next = min(nextKeepAlive, handovers.nextExpiry, elector.nextDeadline, balancer.nextDeadline)
     if !saidReady { next = min(next, readyAtLatest) }
-    next = min(next, moves.nextDeadline, questions.nextDeadline, nextStuckCheck)
+    next = min(next, moves.nextDeadline, questions.nextDeadline, stuckBalancers.nextCheck(of: balancer))
     if let reload { next = min(next, reload.deadline) }
     switch phase {
     case .partingWithVIPs(let deadline), .draining(let deadline), .delivering(_, nextLook: let deadline),

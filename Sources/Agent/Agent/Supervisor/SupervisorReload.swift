@@ -144,7 +144,7 @@ extension SupervisorLoop {
     // The one before goes, and may be large.
     Privileges.atNormalPriority { plan = pending.plan }
     if pending.onlyServers { return finish(pending, complaint) }
-    shutDownSockets(droppedBy: pending.sockets)
+    stuckBalancers.shutDown(supervisor.sockets, droppedBy: pending.sockets)
     supervisor.listen(on: pending.sockets)
     // Before the elector takes it over, so that what VIPs require anew does not count as missing for a moment.
     configureRequirements()

@@ -1,3 +1,5 @@
+// A probe repeats its second login only when the result may have changed.
+
 import PostgreSQL
 import Primitives
 import Testing
