@@ -12,20 +12,17 @@ responses reach the proxy. Each slow client takes two descriptors of the proxy, 
 """
 
 import argparse
-import contextlib
-import fcntl
 import json
 import os
-import re
 import resource
 import signal
 import statistics
 import subprocess
 import sys
-import termios
 import time
 
-from lab import Agent, Host, Lan, sweep, wait_until
+from lab import Agent, Lan, sweep, wait_until
+from support.proxy.balancer_memory import in_kernel
 
 BACKEND = """
 daemon off; master_process off; pid {dir}/nginx.pid; error_log {dir}/nginx.err crit;
@@ -90,24 +87,6 @@ def resident(pid):
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("Pss:"))
 
 
-def in_kernel(host: Host, pid: int) -> int:
-    """Bytes in the buffers of a process's TCP sockets, with the kernel's overhead, and in its pipes."""
-    sockets: set[str] = set()
-    pipes: dict[str, int] = {}
-    for entry in os.scandir(f"/proc/{pid}/fd"):
-        with contextlib.suppress(FileNotFoundError):
-            kind, _, inode = os.readlink(entry.path).rstrip("]").partition(":[")
-            if kind == "socket":
-                sockets.add(inode)
-            elif kind == "pipe":
-                pipe = os.open(entry.path, os.O_RDONLY | os.O_NONBLOCK)
-                pipes[inode] = int.from_bytes(fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)), sys.byteorder)
-                os.close(pipe)
-    # Received, reserved ahead, and queued for sending.
-    listed = re.findall(r"ino:(\d+) .*skmem:\(r(\d+),.*?,f(\d+),w(\d+),", host.run("ss", "-HOtnem").stdout)
-    return sum(pipes.values()) + sum(int(count) for inode, *counts in listed if inode in sockets for count in counts)
-
-
 def settled(pid: int) -> int:
     """The resident memory once it has grown by less than 1 MiB in 5 s."""
     last: int = resident(pid)
@@ -155,7 +134,7 @@ def measure(host, name, count, path, reads, most):
             if clients.stdout.readline().strip() not in (b"ready", "ready"):
                 raise RuntimeError(f"{name}: the clients failed")
             time.sleep(1)
-            return before, resident(proxy.pid) if reads else settled(proxy.pid), in_kernel(host, proxy.pid)
+            return before, resident(proxy.pid) if reads else settled(proxy.pid), in_kernel(proxy.pid)
         finally:
             clients.kill()
             clients.wait(20)

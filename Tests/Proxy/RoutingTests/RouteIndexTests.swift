@@ -75,7 +75,10 @@ import Testing
       area.deallocate()
     }
     for _ in 0..<40 {
-      let request = try request(maker.request())
+      let parsed = try #require(maker.request())
+      // The balancer refuses a path such as //../b before it looks for a route.
+      if parsed.path == nil { continue }
+      let request = try request(parsed)
       var (whole, stem) = (request, request)
       whole.path.text = PathReading.lenient.read(request.path.text, into: area) ?? request.path.text
       stem.path.text = PathReading.stem(of: whole.path.text) ?? whole.path.text

@@ -177,7 +177,8 @@ def test_an_unread_body_is_no_request_of_another_client(when):
 
 @pytest.mark.parametrize("fault", ["half-close", "bad chunk", "too much"])
 def test_a_whole_answer_arrives_whatever_becomes_of_the_body(fault):
-    size = 1_000_000
+    # More than the client's socket takes, but little enough for the balancer to have read all of it.
+    size = 120_000
 
     def handler(connection, _):
         Reader(connection).head()

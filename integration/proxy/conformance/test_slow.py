@@ -9,10 +9,13 @@ import pytest
 
 from support.proxy.balancer_backends import Client, http_backend
 from support.proxy.balancer_harness import Balancer, listener, pool, server
+from support.proxy.balancer_memory import in_kernel
 
 ATTACKERS = 200
 # What slow clients may add to the balancer's memory: 16 KiB for a head each, and as much again.
 MEMORY_LIMIT = ATTACKERS * 32 * 1024
+# A slow reader holds one read in the balancer, and more in the kernel. Together they must stay far below its response.
+READERS_MEMORY_LIMIT = ATTACKERS * 512 * 1024
 # Longest that a polite client may wait on a busy machine; it takes a millisecond on a quiet one.
 PATIENCE = 3.0
 CONTENT = b"c" * (1 << 20)
@@ -62,7 +65,7 @@ def test_slow_clients_starve_nobody_and_are_cut_off(way):
             with Client(balancer.port) as client:
                 assert client.get("/polite")[0] == 200
             slowest, served = max(slowest, time.monotonic() - asked), served + 1
-            largest = max(largest, balancer.rss() - before)
+            largest = max(largest, balancer.rss() - before + (in_kernel(balancer.process.pid) if way == "read" else 0))
             open_now = balancer.status["listeners"][0]["connections"] if balancer.status else 0
             open_most = max(open_most, open_now)
             time.sleep(0.02)
@@ -75,4 +78,4 @@ def test_slow_clients_starve_nobody_and_are_cut_off(way):
         assert open_most > ATTACKERS // 2, f"the attack was none: {output[-2000:]}"
         assert slowest < PATIENCE
         assert open_now < FEW, f"{open_now} are still connected after {took:.1f} s"
-        assert largest < MEMORY_LIMIT, f"{largest} bytes for {ATTACKERS} slow clients"
+        assert largest < (READERS_MEMORY_LIMIT if way == "read" else MEMORY_LIMIT), f"{largest} bytes for {ATTACKERS} slow clients"
