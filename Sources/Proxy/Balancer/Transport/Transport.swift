@@ -1,6 +1,7 @@
 // The lowest layer of a connection: a socket with or without TLS, or a stream of HTTP/2, and the bytes that wait on either side of
 // it. Every byte of a connection passes here, so the layers above need not know which of the three it is.
 
+internal import HTTP1
 internal import HTTP2
 internal import Kernel
 internal import TLS
@@ -267,7 +268,9 @@ struct Transport {
   /// receiver costs; `Worker.tightBufferByteCount` bounds the sum.
   mutating func growWindow(readCount: Int, largest: Int32) {
     if probation.noteRead(readCount) { reviewProbation() }
-    if readCount >= Int(window) && window < largest { window &*= 2 }
+    // A stream of HTTP/2 that makes chunks keeps room for the longest size line, so its full reads are a little short.
+    let spareByteCount: Int = http2 == nil ? 0 : ChunkEncoding.maximumSizeLineByteCount
+    if readCount &+ spareByteCount >= Int(window) && window < largest { window &*= 2 }
   }
 
   /// Whether a send's result says that the connection is of no more use.
