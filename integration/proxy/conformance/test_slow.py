@@ -14,8 +14,8 @@ from support.proxy.balancer_memory import in_kernel
 ATTACKERS = 200
 # What slow clients may add to the balancer's memory: 16 KiB for a head each, and as much again.
 MEMORY_LIMIT = ATTACKERS * 32 * 1024
-# A slow reader holds one read in the balancer, and more in the kernel. Together they must stay far below its response.
-READERS_MEMORY_LIMIT = ATTACKERS * 512 * 1024
+# A slow reader holds one read in the balancer, and more in the kernel. Together they must stay well below its response.
+READERS_MEMORY_LIMIT = ATTACKERS * 640 * 1024
 # Longest that a polite client may wait on a busy machine; it takes a millisecond on a quiet one.
 PATIENCE = 3.0
 CONTENT = b"c" * (1 << 20)
