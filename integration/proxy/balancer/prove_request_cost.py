@@ -37,7 +37,7 @@ BUDGETS: dict[str, dict[str, int]] = {
 TOLERANCE = 0.01
 FEWER_REQUESTS = 100
 # Reading a clock is a system call only under valgrind. The timer wheel's searches and the sweep of open files depend on elapsed time.
-UNCOUNTED = re.compile("clock_gettime|gettimeofday|time_syscall|nextOccupied|nextExpired|OpenFilesC5sweep")
+UNCOUNTED = re.compile("clock_gettime|gettimeofday|time_syscall|nextOccupied|nextExpired|OpenFiles.*sweep")
 NAME, PLAIN_PORT, TLS_PORT, DUMP_PORT = "www.example.org", 8080, 8443, 8081
 PROFILES = ROOT / ".build/results/request-cost"
 CONFIGURATION = """balancer: {{threads: 1}}
