@@ -75,7 +75,8 @@ import Testing
       area.deallocate()
     }
     for _ in 0..<40 {
-      let parsed = try #require(maker.request())
+      let made = maker.request()
+      let parsed = try #require(made)
       // The balancer refuses a path such as //../b before it looks for a route.
       if parsed.path == nil { continue }
       let request = try request(parsed)
