@@ -13,12 +13,7 @@ extension Reader {
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
     let defaults = self.defaults(in: root)
     let merged = defaults?.applied(to: root)
-    if merged?.root.textByteCount ?? 0 > Document.maximumTextByteCount {
-      return addExcess(
-        root.pairs.first { $0.key == "defaults" }?.keyPosition ?? root.position,
-        "the file has more than 16 MiB of text once its listeners and pools have inherited the defaults",
-        "move long values from defaults to the entries that need them")
-    }
+    if merged?.root.textByteCount ?? 0 > Document.maximumTextByteCount { return refuseInheritedText(of: root) }
     remarks += merged?.remarks ?? []
     let file = Field(path: "", keyPosition: root.position, value: merged?.root ?? root)
     guard
@@ -101,6 +96,13 @@ extension Reader {
     configuration.routePositions = references.routePositions
     addWarnings(to: &configuration, references)
     configuration.fenceBackups(of: references.unsetEndings)
+  }
+
+  private func refuseInheritedText(of root: YAMLValue) {
+    addExcess(
+      root.pairs.first { $0.key == "defaults" }?.keyPosition ?? root.position,
+      "the file has more than 16 MiB of text once its listeners and pools have inherited the defaults",
+      "move long values from defaults to the entries that need them")
   }
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
