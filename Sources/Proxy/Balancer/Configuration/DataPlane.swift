@@ -69,7 +69,7 @@ struct DataPlane {
     takenOver = Array(repeating: 0, count: threads)
   }
 
-  /// What each worker starts with. `sockets`: one per worker for each bind of
+  /// Returns each worker's initial state. `sockets` has one socket per worker for each bind of
   /// each listener, in the order of `BalancerCommand.start`.
   mutating func start(
     sockets: [Int32], descriptorLimit: Int, registry: inout ServerRegistry
