@@ -46,10 +46,11 @@ package struct ConnectionBudget: Sendable {
   /// No configuration with as many threads has a larger `count`.
   package let ceiling: Int
 
-  package init(_ configuration: BalancerConfiguration, descriptorLimit: Int) {
+  /// Each worker keeps up to `filesPerThread` static files open.
+  package init(_ configuration: BalancerConfiguration, descriptorLimit: Int, filesPerThread: Int) {
     let threads: Int = max(1, configuration.threads)
     let sockets: Int = threads * configuration.listeners.reduce(0) { $0 + $1.bind.count }
-    let limit: Int = min(descriptorLimit, Int(Self.wantedDescriptors))
+    let limit: Int = min(descriptorLimit - threads * filesPerThread, Int(Self.wantedDescriptors))
     func share(besides own: Int) -> Int { max(Self.smallestCount, (limit - own) / (2 * threads)) }
     wanted = configuration.listeners.reduce(0) { $0 + $1.limits.connections }
     possible = share(besides: max(Self.ownDescriptors, sockets + Self.ownDescriptors / 2))

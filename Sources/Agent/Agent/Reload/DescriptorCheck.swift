@@ -11,8 +11,8 @@ struct DescriptorCheck: AgentPart {
 
   func prepare(_ reload: inout Reload) -> PreparedReload? {
     guard let balancer: BalancerConfiguration = reload.plan.balancer else { return nil }
-    let openFiles: Int = max(1, balancer.threads) * OpenFiles.capacity
-    let budget: ConnectionBudget = ConnectionBudget(balancer, descriptorLimit: descriptorLimit - openFiles)
+    let budget: ConnectionBudget = ConnectionBudget(
+      balancer, descriptorLimit: descriptorLimit, filesPerThread: OpenFiles.capacity)
     let before: Int = reload.before.listeners.reduce(0) { $0 + $1.limits.connections }
     if budget.wanted > before, let warning: String = budget.warning { reload.warnings.append(warning) }
     return nil

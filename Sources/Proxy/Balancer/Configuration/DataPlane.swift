@@ -46,9 +46,8 @@ struct DataPlane {
   /// By slot of the pool: the names whose leases open it. A removed pool keeps its entry, since its requests go on.
   private var leasedSlots: [Int: [String]] = [:]
 
-  /// Each worker also keeps static files open.
   var budget: ConnectionBudget {
-    ConnectionBudget(configuration, descriptorLimit: descriptorLimit - mailboxes.count * OpenFiles.capacity)
+    ConnectionBudget(configuration, descriptorLimit: descriptorLimit, filesPerThread: OpenFiles.capacity)
   }
   var layout: Layout { maker.layout }
   var retiredServersByPool: [Int: [Int]] { maker.retiredServersByPool }
