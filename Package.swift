@@ -63,7 +63,7 @@ enum Optimized {
 }
 
 /// A module in plain Swift. `inlined`: its small functions are inlined into the modules above it, in release builds; for what runs
-/// with every heartbeat. (Without these flags nothing with `package` access is, not even what is marked `@inlinable`.)
+/// with every heartbeat. (Without these flags, an `@inlinable` member is inlined only if its type is `@usableFromInline`.)
 func module(
   _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, optimized: Optimized = .inRelease,
   plugins: [Target.PluginUsage] = [], exclude: [String] = []

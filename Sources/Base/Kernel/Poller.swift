@@ -5,15 +5,16 @@ internal import Glibc
 package import Primitives
 
 /// What a descriptor is ready for.
+@usableFromInline
 package struct Readiness: OptionSet, Sendable {
-  package let rawValue: UInt32
+  @usableFromInline package let rawValue: UInt32
   @inlinable package init(rawValue: UInt32) { self.rawValue = rawValue }
-  package static let read = Readiness(rawValue: 0x001)
-  package static let write = Readiness(rawValue: 0x004)
-  package static let error = Readiness(rawValue: 0x008)
-  package static let hangUp = Readiness(rawValue: 0x010)
-  package static let peerClosed = Readiness(rawValue: 0x2000)
-  package static let edgeTriggered = Readiness(rawValue: 1 << 31)
+  @inlinable package static var read: Readiness { Readiness(rawValue: 0x001) }
+  @inlinable package static var write: Readiness { Readiness(rawValue: 0x004) }
+  @inlinable package static var error: Readiness { Readiness(rawValue: 0x008) }
+  @inlinable package static var hangUp: Readiness { Readiness(rawValue: 0x010) }
+  @inlinable package static var peerClosed: Readiness { Readiness(rawValue: 0x2000) }
+  @inlinable package static var edgeTriggered: Readiness { Readiness(rawValue: 1 << 31) }
 }
 
 /// One epoll instance and its batch of events.

@@ -48,7 +48,10 @@ package struct CertificateShelf: Sendable {
 
   /// The certificates for a name, the best first: valid ones, then the exact name, then keys other than RSA, then the later expiry.
   package func covering(_ name: String, unixTime: Int64) -> [Entry] {
-    let wildcards = name.hasPrefix(".") || name.hasPrefix("*") ? [] : named("*" + name.drop { $0 != "." })
+    // A search by characters would cost each handshake more than a thousand instructions.
+    let (first, dot): (UInt8?, UInt8) = (name.utf8.first, UInt8(ascii: "."))
+    let parent: Substring = Substring(name.utf8.drop { $0 != dot })
+    let wildcards: [Entry] = first == dot || first == UInt8(ascii: "*") ? [] : named("*" + parent)
     return Self.choices(named(name) + wildcards, unixTime: unixTime)
   }
 

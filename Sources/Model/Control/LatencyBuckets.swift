@@ -7,6 +7,7 @@
 // Eight buckets of 8 µs, then eight per doubling: an eighth of the value wide at most. What is longer than the last bucket
 // counts in it.
 
+@usableFromInline
 package enum LatencyBuckets {
   package static let count = 216
 

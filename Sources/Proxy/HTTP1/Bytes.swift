@@ -3,9 +3,10 @@
 // end, whatever they hold. All of it is internal to this room and inlined: the figures are those of the head parsers.
 
 /// A part of a message, as offsets into the buffer that was parsed.
+@usableFromInline
 package struct ByteRange: Equatable, Sendable {
-  package var start: Int32
-  package var end: Int32
+  @usableFromInline package var start: Int32
+  @usableFromInline package var end: Int32
 
   @inlinable package init(start: Int32, end: Int32) {
     self.start = start
@@ -28,7 +29,7 @@ package struct ByteRange: Equatable, Sendable {
 /// Bytes that must be readable after the end of every buffer that is parsed. Their content does not matter.
 package let scanSlack = 16
 
-package typealias Bytes = UnsafePointer<UInt8>
+@usableFromInline package typealias Bytes = UnsafePointer<UInt8>
 
 @inline(__always) func word8(_ bytes: Bytes) -> UInt64 { UnsafeRawPointer(bytes).loadUnaligned(as: UInt64.self) }
 @inline(__always) func word4(_ bytes: Bytes) -> UInt32 { UnsafeRawPointer(bytes).loadUnaligned(as: UInt32.self) }

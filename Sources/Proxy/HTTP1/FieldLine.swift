@@ -29,6 +29,7 @@ extension FieldLine {
   mutating func read(_ bytes: Bytes, _ start: Int, _ count: Int) -> FieldStep {
     if start >= count { return .incomplete }
     hasUnderscore = false
+    if bytes[start] == 13 { return endOrFault(bytes, start, start, count) }
     let colon = endOfToken(bytes, start, count, &hasUnderscore)
     if colon >= count { return .incomplete }
     if bytes[colon] != 58 || colon == start { return endOrFault(bytes, start, colon, count) }

@@ -98,12 +98,13 @@ package enum BodyFraming: UInt8, Sendable {
 }
 
 /// What a head may cost. One byte more is refused with 431 or 414.
+@usableFromInline
 package struct HeadLimits: Equatable, Sendable {
-  package var headByteCount: Int
-  package var fieldCount: Int
-  package var targetByteCount: Int
+  @usableFromInline package var headByteCount: Int
+  @usableFromInline package var fieldCount: Int
+  @usableFromInline package var targetByteCount: Int
 
-  package init(headByteCount: Int = 16 * 1024, fieldCount: Int = 100, targetByteCount: Int = 8 * 1024) {
+  @inlinable package init(headByteCount: Int = 16 * 1024, fieldCount: Int = 100, targetByteCount: Int = 8 * 1024) {
     self.headByteCount = headByteCount
     self.fieldCount = fieldCount
     self.targetByteCount = targetByteCount

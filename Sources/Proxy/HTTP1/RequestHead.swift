@@ -18,8 +18,9 @@ package enum RequestMethod: UInt8, Sendable {
   }
 }
 
+@usableFromInline
 package struct RequestFlags: OptionSet, Sendable {
-  package let rawValue: UInt32
+  @usableFromInline package let rawValue: UInt32
   @inlinable package init(rawValue: UInt32) { self.rawValue = rawValue }
 
   /// The client's connection may carry another request.
@@ -52,8 +53,9 @@ package struct RequestFlags: OptionSet, Sendable {
 }
 
 /// How the listener treats what it parses.
+@usableFromInline
 package struct RequestOptions: OptionSet, Sendable {
-  package let rawValue: UInt8
+  @usableFromInline package let rawValue: UInt8
   @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
   /// The peer's X-Forwarded-*, X-Real-IP and Forwarded fields are believed: kept, and appended to. Otherwise they are removed.
@@ -71,6 +73,7 @@ package struct RequestOptions: OptionSet, Sendable {
   @inlinable package static var keepsRealIP: Self { Self(rawValue: 1 << 6) }
 }
 
+@usableFromInline
 package struct RequestHead: Sendable {
   /// From the first byte of the buffer to the end of the empty line, with an empty line before the request if there was one.
   package var byteCount: Int32 = 0
@@ -93,7 +96,7 @@ package struct RequestHead: Sendable {
   package var contentLength: Int64 = -1
   /// Of OPTIONS and TRACE: hops left, -1 when there is no limit. At 0 the balancer answers itself.
   package var maxForwards: Int32 = -1
-  package var flags = RequestFlags()
+  @usableFromInline package var flags = RequestFlags()
   package var fieldCount: Int32 = 0
   var cutCount: Int32 = 0
   package var method = RequestMethod.other

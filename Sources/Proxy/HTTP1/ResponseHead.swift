@@ -1,7 +1,8 @@
 // What a parse says about a response head; ResponseParser.swift fills it.
 
+@usableFromInline
 package struct ResponseFlags: OptionSet, Sendable {
-  package let rawValue: UInt32
+  @usableFromInline package let rawValue: UInt32
   @inlinable package init(rawValue: UInt32) { self.rawValue = rawValue }
 
   /// The server's connection may carry another request once the body has been read.
@@ -15,17 +16,18 @@ package struct ResponseFlags: OptionSet, Sendable {
   @inlinable package static var signsInConnection: Self { Self(rawValue: 1 << 5) }
 }
 
+@usableFromInline
 package struct ResponseHead: Sendable {
   /// To the end of the empty line.
   package var byteCount: Int32 = 0
   /// 100 to 999.
-  package var status: Int32 = 0
+  @usableFromInline package var status: Int32 = 0
   /// The declared length, -1 when none is declared. For an answer to HEAD and for 304 the body's length elsewhere.
   package var contentLength: Int64 = -1
   package var fieldsStart: Int32 = 0
   /// The value of the first Upgrade field.
   package var upgrade = ByteRange.empty
-  package var flags = ResponseFlags()
+  @usableFromInline package var flags = ResponseFlags()
   package var fieldCount: Int32 = 0
   var cutCount: Int32 = 0
   /// With the request's method and the status taken into account.

@@ -79,8 +79,14 @@ struct ByteQueue {
     (start, end) = (0, 0)
   }
 
+  @inline(__always)  // twelve times for a small request, and most of those queues hold no block
   mutating func free(_ hub: HTTP2Hub) {
-    guard let block = base.take() else { return }
+    if let block = base { giveBack(block, hub) }
+  }
+
+  @inline(never)
+  private mutating func giveBack(_ block: UnsafeMutablePointer<UInt8>, _ hub: HTTP2Hub) {
+    base = nil
     hub.state.pointee.blocks.giveBack(block, capacity)
     hub.state.pointee.heldByteCount -= capacity
     if end <= capacity / 4 { capacity /= 4 }

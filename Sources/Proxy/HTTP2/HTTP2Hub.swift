@@ -3,18 +3,20 @@
 
 internal import CNGHTTP2
 
+@usableFromInline
 package struct StreamEvents: OptionSet, Sendable {
-  package let rawValue: UInt8
-  package init(rawValue: UInt8) { self.rawValue = rawValue }
+  @usableFromInline package let rawValue: UInt8
+  @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-  package static var readable: Self { Self(rawValue: 1) }
+  @inlinable package static var readable: Self { Self(rawValue: 1) }
   /// The stream takes more, or has sent its end.
-  package static var writable: Self { Self(rawValue: 2) }
+  @inlinable package static var writable: Self { Self(rawValue: 2) }
   /// Nothing comes behind the bytes that wait.
-  package static var ended: Self { Self(rawValue: 4) }
-  package static var broken: Self { Self(rawValue: 8) }
+  @inlinable package static var ended: Self { Self(rawValue: 4) }
+  @inlinable package static var broken: Self { Self(rawValue: 8) }
 }
 
+@usableFromInline
 package struct HTTP2Hub {
   /// A session stops making frames at this many bytes. Priorities decide anew for each such portion.
   static let portionByteCount = 128 * 1024
@@ -24,11 +26,12 @@ package struct HTTP2Hub {
   static let largestHeldByteCount = 512 << 20
   static let smallQueueByteCount = 64 * 1024
 
+  @usableFromInline
   struct State {
     var blocks: BlockPool
-    var events = Line<(owner: UInt64, events: StreamEvents)>()
-    var due = Line<UInt64>()
-    var heldByteCount = 0
+    @usableFromInline var events = Line<(owner: UInt64, events: StreamEvents)>()
+    @usableFromInline var due = Line<UInt64>()
+    @usableFromInline var heldByteCount = 0
     var growthByteCounts: InlineArray<2, Int> = [0, 0]
     var second = 0
     var fields: [nghttp2_nv] = []
@@ -38,7 +41,7 @@ package struct HTTP2Hub {
     let callbacks = HTTP2Session.makeCallbacks()
   }
 
-  let state = UnsafeMutablePointer<State>.allocate(capacity: 1)
+  @usableFromInline let state = UnsafeMutablePointer<State>.allocate(capacity: 1)
 
   /// Without spare blocks, a sanitizer sees every use of freed memory.
   package init(spareBlockCount: Int = 1_024) {
@@ -55,10 +58,10 @@ package struct HTTP2Hub {
   }
 
   /// The memory in the queues of all streams.
-  package var heldByteCount: Int { state.pointee.heldByteCount }
-  package var eventCount: Int { state.pointee.events.count }
-  package var dueCount: Int { state.pointee.due.count }
-  package var hasWork: Bool { eventCount | dueCount != 0 }
+  @inlinable package var heldByteCount: Int { state.pointee.heldByteCount }
+  @inlinable package var eventCount: Int { state.pointee.events.count }
+  @inlinable package var dueCount: Int { state.pointee.due.count }
+  @inlinable package var hasWork: Bool { eventCount | dueCount != 0 }
 
   /// The owner may have released its stream since.
   package func takeEvent() -> (owner: UInt64, events: StreamEvents)? { state.pointee.events.take() }
@@ -80,11 +83,12 @@ package struct HTTP2Hub {
 }
 
 /// A queue that keeps its memory.
+@usableFromInline
 struct Line<Item> {
   private var items: [Item] = []
   private var first = 0
   /// Later items are leftovers, which are cheaper to overwrite than to remove.
-  private(set) var count: Int = 0
+  @usableFromInline private(set) var count: Int = 0
 
   var last: Item? { count > 0 ? items[first &+ count &- 1] : nil }
 

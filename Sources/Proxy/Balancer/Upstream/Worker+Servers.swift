@@ -12,7 +12,7 @@ typealias Upstream = UnsafeMutablePointer<UpstreamConnection>
 
 extension Worker {
   /// Heads of answers: more generous than requests, servers are ours.
-  static let serverHeadLimits = HeadLimits(headByteCount: 64 * 1024, fieldCount: 1_000)
+  static var serverHeadLimits: HeadLimits { HeadLimits(headByteCount: 64 * 1024, fieldCount: 1_000) }
 
   // MARK: Opening
 
