@@ -83,7 +83,9 @@ package enum MessageCoding {
 
   private static func write(_ value: MessageValue, into bytes: inout [UInt8]) {
     func number(_ value: UInt64, _ count: Int) {
-      for index in (0..<count).reversed() { bytes.append(UInt8(truncatingIfNeeded: value >> UInt64(8 * index))) }
+      withUnsafeBytes(of: value.bigEndian) {
+        bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: $0[(8 - count)...]))
+      }
     }
     func text(_ text: String) {
       number(UInt64(text.utf8.count), 4)

@@ -20,13 +20,16 @@ struct MessageDecoding: Decoder {
   }
 }
 
-private func unwrap<Value: Decodable>(_ type: Value.Type, _ value: MessageValue, _ path: [any CodingKey]) throws
+/// Every field passes here. It compares types instead of casting them, and builds a scalar's path only for an error.
+private func unwrap<Value: Decodable>(
+  _ type: Value.Type, _ value: MessageValue, _ path: @autoclosure () -> [any CodingKey]
+) throws
   -> Value
 {
   func fault(_ what: String) -> DecodingError {
-    .typeMismatch(type, .init(codingPath: path, debugDescription: "expected \(what)"))
+    .typeMismatch(type, .init(codingPath: path(), debugDescription: "expected \(what)"))
   }
-  func integer<Integer: FixedWidthInteger>(_ type: Integer.Type) throws -> Integer {
+  func integer<Integer: FixedWidthInteger>(_ type: Integer.Type) throws -> Value {
     let exact: Integer? =
       switch value {
       case .integer(let number): Integer(exactly: number)
@@ -34,22 +37,30 @@ private func unwrap<Value: Decodable>(_ type: Value.Type, _ value: MessageValue,
       default: nil
       }
     guard let exact else { throw fault("a number that fits \(type)") }
-    return exact
+    return exact as! Value
   }
-  switch type {
-  case is MessageValue.Type: return value as! Value
-  case is Bool.Type:
-    guard case .bool(let flag) = value else { throw fault("true or false") }
-    return flag as! Value
-  case is String.Type:
+  switch ObjectIdentifier(type) {
+  case ObjectIdentifier(String.self):
     guard case .text(let text) = value else { throw fault("text") }
     return text as! Value
-  case is Double.Type, is Float.Type:
+  case ObjectIdentifier(Bool.self):
+    guard case .bool(let flag) = value else { throw fault("true or false") }
+    return flag as! Value
+  case ObjectIdentifier(Int.self): return try integer(Int.self)
+  case ObjectIdentifier(Int64.self): return try integer(Int64.self)
+  case ObjectIdentifier(Int32.self): return try integer(Int32.self)
+  case ObjectIdentifier(Int16.self): return try integer(Int16.self)
+  case ObjectIdentifier(Int8.self): return try integer(Int8.self)
+  case ObjectIdentifier(UInt.self): return try integer(UInt.self)
+  case ObjectIdentifier(UInt64.self): return try integer(UInt64.self)
+  case ObjectIdentifier(UInt32.self): return try integer(UInt32.self)
+  case ObjectIdentifier(UInt16.self): return try integer(UInt16.self)
+  case ObjectIdentifier(UInt8.self): return try integer(UInt8.self)
+  case ObjectIdentifier(Double.self), ObjectIdentifier(Float.self):
     guard case .double(let double) = value else { throw fault("a floating-point number") }
     return type == Float.self ? Float(double) as! Value : double as! Value
-  default:
-    if let integerType = type as? any FixedWidthInteger.Type { return try integer(integerType) as! Value }
-    return try Value(from: MessageDecoding(value: value, codingPath: path))
+  case ObjectIdentifier(MessageValue.self): return value as! Value
+  default: return try Value(from: MessageDecoding(value: value, codingPath: path()))
   }
 }
 

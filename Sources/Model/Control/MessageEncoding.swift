@@ -58,24 +58,36 @@ private struct TreeEncoder: Encoder {
   func singleValueContainer() -> any SingleValueEncodingContainer { Single(node: node, codingPath: codingPath) }
 }
 
+/// Every field passes here. It compares types, because a cast that fails or that names a protocol costs far more.
 private func scalar<Value: Encodable>(_ value: Value) -> MessageValue? {
-  switch value {
-  case let flag as Bool: .bool(flag)
-  case let text as String: .text(text)
-  case let double as Double: .double(double)
-  case let float as Float: .double(Double(float))
-  case let integer as any (SignedInteger & FixedWidthInteger): .integer(Int64(integer))
-  case let integer as any (UnsignedInteger & FixedWidthInteger): .unsigned(UInt64(integer))
-  case let ready as MessageValue: ready
+  switch ObjectIdentifier(Value.self) {
+  case ObjectIdentifier(String.self): .text(value as! String)
+  case ObjectIdentifier(Bool.self): .bool(value as! Bool)
+  case ObjectIdentifier(Int.self): .integer(Int64(value as! Int))
+  case ObjectIdentifier(Int64.self): .integer(value as! Int64)
+  case ObjectIdentifier(Int32.self): .integer(Int64(value as! Int32))
+  case ObjectIdentifier(Int16.self): .integer(Int64(value as! Int16))
+  case ObjectIdentifier(Int8.self): .integer(Int64(value as! Int8))
+  case ObjectIdentifier(UInt.self): .unsigned(UInt64(value as! UInt))
+  case ObjectIdentifier(UInt64.self): .unsigned(value as! UInt64)
+  case ObjectIdentifier(UInt32.self): .unsigned(UInt64(value as! UInt32))
+  case ObjectIdentifier(UInt16.self): .unsigned(UInt64(value as! UInt16))
+  case ObjectIdentifier(UInt8.self): .unsigned(UInt64(value as! UInt8))
+  case ObjectIdentifier(Double.self): .double(value as! Double)
+  case ObjectIdentifier(Float.self): .double(Double(value as! Float))
+  case ObjectIdentifier(MessageValue.self): (value as! MessageValue)
   default: nil
   }
 }
 
-private func fill<Value: Encodable>(_ node: Node, with value: Value, codingPath: [any CodingKey]) throws {
+/// A scalar needs no path, so it is spared that allocation.
+private func fill<Value: Encodable>(_ node: Node, with value: Value, codingPath: @autoclosure () -> [any CodingKey])
+  throws
+{
   if let scalar = scalar(value) {
     node.content = .value(scalar)
   } else {
-    try value.encode(to: TreeEncoder(codingPath: codingPath, node: node))
+    try value.encode(to: TreeEncoder(codingPath: codingPath(), node: node))
   }
 }
 

@@ -69,6 +69,30 @@ struct MessageCodingTests {
     #expect(try MessageCoding.decode([Int64?].self, from: MessageCoding.encode([Int64.min, nil])) == [.min, nil])
   }
 
+  @Test("each scalar type keeps its kind, also as an optional")
+  func scalars() throws {
+    func check<Value: Codable & Equatable>(_ value: Value, _ expected: MessageValue) throws {
+      let list: [Value?] = [value, nil]
+      #expect(try MessageCoding.parse(MessageCoding.encode(list)) == .array([expected, .null]))
+      #expect(try MessageCoding.decode([Value?].self, from: .array([expected, .null])) == list)
+    }
+    try check(Int.min, .integer(.min))
+    try check(Int64.max, .integer(.max))
+    try check(Int32(-3), .integer(-3))
+    try check(Int16(-2), .integer(-2))
+    try check(Int8(-1), .integer(-1))
+    try check(UInt.max, .unsigned(.max))
+    try check(UInt64(4), .unsigned(4))
+    try check(UInt32(3), .unsigned(3))
+    try check(UInt16(2), .unsigned(2))
+    try check(UInt8(1), .unsigned(1))
+    try check(Float(0.5), .double(0.5))
+    try check(1.5, .double(1.5))
+    try check(true, .bool(true))
+    try check("a", .text("a"))
+    try check(MessageValue.map(["a": .null]), .map(["a": .null]))
+  }
+
   @Test("every truncation is an error")
   func truncation() throws {
     let bytes = try MessageCoding.encode(Self.configuration)
