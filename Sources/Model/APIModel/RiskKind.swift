@@ -173,7 +173,7 @@ package enum RiskKind: CaseIterable, Sendable {
         needsForce: [.drain])
     case .successorFaulty:
       Row(
-        "The next holder fails a check of its paths, ports or pools.",
+        "The next holder fails a check of its paths, ports, listeners or pools.",
         needsForce: [.drain, .removal], warns: [.move])
     case .successorCutOff:
       Row(
