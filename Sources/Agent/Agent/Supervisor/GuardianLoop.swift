@@ -14,14 +14,13 @@ final class GuardianLoop {
   private static let copiesAfter = [TimeSpan.milliseconds(1), .milliseconds(4)]
   /// How long a killed elector may take to end. One that is stuck in the kernel cannot be resigned for.
   private static let patience = TimeSpan.seconds(2)
-  private enum Token: UInt64 { case next, process, timer }
+  private enum Token: UInt64 { case next, process }
 
   private let guardian: Guardian
   private var configuration: ElectorConfiguration
   private let gate: GateWarden?
   private let report: @Sendable (Supervisor.Command) -> Void
   private let poller: Poller
-  private let timer: Timer
   private let netlink: NetlinkConnection
   private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: DatagramLayout.maximumByteCount, alignment: 8)
   private let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: DatagramLayout.maximumByteCount, alignment: 8)
@@ -41,7 +40,6 @@ final class GuardianLoop {
     self.gate = gate
     self.report = report
     poller = try Poller(capacity: 8)
-    timer = try Timer()
     netlink = try NetlinkConnection()
     authenticator = HeartbeatAuthenticator(clusterKeys: configuration.keys)
   }
@@ -54,19 +52,18 @@ final class GuardianLoop {
   func run() throws {
     if let refusal = Privileges.becomeRealTime(priority: Self.priority) { report(.warning("watchdog: \(refusal)")) }
     try poller.add(guardian.wakeUpDescriptor, .read, token: Token.next.rawValue)
-    try poller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
     while true {
-      let count = poller.wait(timeout: nil)
+      let count = poller.wait(timeout: ward == nil ? nil : nextWakeUp - Clock.monotonic)
       for index in 0..<count {
         switch Token(rawValue: poller.token(index)) {
         case .process: bury(hung: false)
-        case .timer: lookAtBeat()
         case .next:
           takeOver()
           reconfigure()
         case nil: break
         }
       }
+      lookAtBeat()
     }
   }
 
@@ -104,15 +101,14 @@ final class GuardianLoop {
   // MARK: Beat
 
   private func scheduleWakeUp(_ now: Instant) {
-    guard let ward else { return timer.arm(at: .distantFuture) }
+    guard let ward else { return }
     nextWakeUp = now + BeatWatch.interval(detection: ward.page.detection)
-    timer.arm(at: nextWakeUp)
   }
 
-  /// Arming the timer also clears it.
+  /// An earlier wake-up for another reason must not count as a poll.
   private func lookAtBeat() {
-    guard let ward else { return timer.arm(at: .distantFuture) }
     let now = Clock.monotonic
+    guard let ward, now >= nextWakeUp else { return }
     // Before its first heartbeat there is nothing to resign for; what does not start is the supervisor's.
     if ward.page.isInUse,
       beats.wake(
@@ -156,7 +152,6 @@ final class GuardianLoop {
       resign(for: ward.page, hung: hung, start, &done)
     }
     removeRoutes()
-    timer.arm(at: .distantFuture)
     report(.electorGone(done))
   }
 
