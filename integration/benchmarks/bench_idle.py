@@ -17,8 +17,8 @@ from collections import defaultdict
 from pathlib import Path
 
 from bench_failover import KEEPALIVED
-from lab import Backend, Cluster, Lan, executables, sweep, wait_until
-from lab.agent import VIP
+from lab import Backend, Cluster, Lan, executables, pki, sweep, wait_until
+from lab.agent import VIP, keygen
 from lab.lan import become_root
 from support.idle_cost import Cost, measure
 
@@ -40,8 +40,10 @@ Processes = dict[tuple[str, str], int]
 
 def start_afloat(lan: Lan, programs: str, stack: contextlib.ExitStack) -> Processes:
     cluster = Cluster(lan, cluster={"apply": "yes"}, extra=README)
+    apply_key = keygen().encode()
     for agent in cluster.agents:
         agent.programs = programs
+        pki.replace(Path(agent.directory, "apply.key"), apply_key, 0o600)
     stack.callback(cluster.stop)
     cluster.start().wait_for_service(timeout=60)
     wait_until(lambda: all(agent.elector and agent.balancer for agent in cluster.agents), 30, "the agents' children")
