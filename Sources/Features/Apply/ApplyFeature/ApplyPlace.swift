@@ -13,12 +13,14 @@ struct ApplyPlace: ClusterReading, Sendable {
   let board: ConfigurationBoard
   let directory: ConfigurationDirectory
   let store: BundleStore
+  let parsed: ParsedTexts
   let former: FormerMembers
   let formerState: FormerState
 
   init(path: String, cluster: Cluster, _ context: FeatureContext) {
     (self.cluster, board) = (cluster, context.board)
     directory = ConfigurationDirectory(file: path, stateDirectory: context.stateDirectory)
+    parsed = ParsedTexts(file: path)
     former = FormerMembers(stateDirectory: context.stateDirectory)
     formerState = FormerState(directory: context.stateDirectory)
     store = BundleStore(stateDirectory: context.stateDirectory, keyDirectory: directory.root)
@@ -64,8 +66,9 @@ struct ApplyPlace: ClusterReading, Sendable {
 
   /// The bundle's tokens, password files and other secrets, by name. The cluster's keys have rules of their own.
   func secrets(in bundle: Bundle) -> [String: [UInt8]] {
-    guard let configuration = try? Configuration.parse(bundle.main.bytes, file: directory.file) else { return [:] }
-    let named = configuration.namedFiles(in: bundle.main.bytes, file: directory.file)
+    guard let configuration = try? parsed.configuration(bundle.main.bytes),
+      let named = try? parsed.namedFiles(bundle.main.bytes)
+    else { return [:] }
     let names = Set(named.secrets.compactMap(directory.name)).subtracting(
       keyNames(of: configuration).compactMap(\.self))
     return bundle.files.filter { names.contains($0.key) }.mapValues(\.bytes)

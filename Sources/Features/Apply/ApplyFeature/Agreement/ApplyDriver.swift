@@ -144,6 +144,7 @@ actor ApplyDriver: AgentPart, FileWatching, ClusterReading {
     if (try? keys?.get()) == nil || place.board.configuration.cluster?.apply != true { loadKeys() }
     if (try? keys?.get()) != nil || proposer != nil || node.isInTrial { tick() }
     if node.isBusy(now: step.now) { step.hasDeadline = true }
+    place.parsed.dropUnused(now: step.now)
     let missed = keys == nil ? nil : node.missedVersion(now: step.now)
     let gap = missed.map { "it could not install version \($0.serial) of the configuration" }
     versionGap.withLock { $0 = gap }

@@ -56,8 +56,8 @@ actor ApplyWorker: ClusterReading {
     let files = place.store.installed?.files ?? [:]
     let named = place.board.configuration.namedFiles(in: running.bytes, file: place.directory.file)
     // A renewed certificate or a replaced key has been in use since it was written, and its earlier content may be void.
-    let live = named.secrets.union(named.certificates).compactMap(place.directory.name)
-    return files.filter { name, file in !file.isPEM && !live.contains { name == $0 || name.hasPrefix($0 + "/") } }
+    let live = Set(named.secrets.union(named.certificates).compactMap(place.directory.name))
+    return files.filter { name, file in !file.isPEM && !name.isAtOrBelow(anyOf: live) }
   }
 
   /// A holder may never have tried the version that failed, so its edits go back here. After a refusal they stay.
@@ -305,7 +305,7 @@ actor ApplyWorker: ClusterReading {
     let installed = place.store.installed
     let edited = (installed?.files ?? [:]).filter { bundle.files[$0.key]?.bytes != $0.value.bytes }.map(\.key)
     var next = await TrialWatch(
-      place, from: running, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
+      place, from: running, trying: try? place.parsed.configuration(bundle.main.bytes),
       changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), edited: edited,
       isRollback: bundle.isRollback, agent)
     next.isCatchingUp = isCommitted
@@ -324,9 +324,8 @@ actor ApplyWorker: ClusterReading {
 
   /// False if the bundle changes members, keys, quorum or services.
   private func isUndoable(_ bundle: Bundle, after running: FileContents) -> Bool {
-    let path = place.directory.file
-    guard let before = try? Configuration.parse(running.bytes, file: path),
-      let after = try? Configuration.parse(bundle.main.bytes, file: path)
+    guard let before = try? place.parsed.configuration(running.bytes),
+      let after = try? place.parsed.configuration(bundle.main.bytes)
     else { return true }
     let keys = place.keys(of: after, in: bundle)
     return ChangeScope(from: before, to: after, keysDiffer: keys != plan.cluster.keys).permanent.isEmpty
@@ -353,7 +352,7 @@ actor ApplyWorker: ClusterReading {
     try place.former.add(plan.cluster.members.filter { !version.members.contains($0.name) }.map(\.address))
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
-    try await MovedMembers(in: try? Configuration.parse(whole.main.bytes, file: place.directory.file), place)
+    try await MovedMembers(in: try? place.parsed.configuration(whole.main.bytes), place)
       .waitUntilSaved(version)
     let installed = place.store.installed
     // The operator's edits are either committed now, or the installer keeps them.

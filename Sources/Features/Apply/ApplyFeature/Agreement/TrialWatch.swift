@@ -67,7 +67,7 @@ struct TrialWatch: Sendable {
     isRollback stated: Bool?, _ agent: any RunningAgent
   ) async {
     // The loaded configuration holds the contents of password files and error pages, so it never equals a parsed one.
-    let before = (try? Configuration.parse(running.bytes, file: place.directory.file)) ?? place.board.configuration
+    let before = (try? place.parsed.configuration(running.bytes)) ?? place.board.configuration
     let first = try? await place.controls.figures()
     if ErrorRate.Count(first).total > 0 { try? await Task.sleep(for: .seconds(1)) }
     let second = try? await place.controls.figures()

@@ -12,6 +12,8 @@ struct BundleCollector {
   private(set) var warnings: [String] = []
   private let directory: ConfigurationDirectory
   private var (entryCount, byteCount) = (0, 0)
+  /// By directory and stem: the entries whose names suggest a key. The stem of a general name, such as privkey.pem, is nil.
+  private var keyEntries: [String: [Substring?: [String]]] = [:]
 
   init(main: Bundle.File, _ named: Configuration.NamedFiles, in directory: ConfigurationDirectory) throws {
     bundle = Bundle(main: main)
@@ -70,23 +72,31 @@ struct BundleCollector {
   }
 
   /// The files in which the balancer looks for the key of a certificate. Afloat's own keys have no PEM text.
-  private func keys(beside name: String) -> [String] {
+  private mutating func keys(beside name: String) -> [String] {
     let leaf = String(name.split(separator: "/").last ?? "")
     let above = String(name.dropLast(leaf.count))
-    let isGeneral = ["fullchain", "cert", "certificate"].contains(leaf.prefix { $0 != "." })
-    func fits(_ entry: String) -> Bool {
-      let stems = [".key", ".KEY", ".key.pem", "-key.pem", "_key.pem"].filter(entry.hasSuffix).map {
-        entry.dropLast($0.count)
-      }
-      return stems.contains { stem in leaf == stem || [".", "-", "_"].contains { leaf.hasPrefix(stem + $0) } }
-        || isGeneral && ["privkey.pem", "key.pem", "private.key"].contains(entry)
-    }
+    var stems: [Substring?] = leaf.indices.filter { ".-_".contains(leaf[$0]) }.map { leaf[..<$0] } + [leaf[...]]
+    if ["fullchain", "cert", "certificate"].contains(leaf.prefix { $0 != "." }) { stems.append(nil) }
     let places = above.hasSuffix("certs/") ? [above, above.dropLast("certs/".count) + "private/"] : [above]
     return places.flatMap { place in
-      ((try? Files.names(in: "\(directory.root)/\(place)")) ?? []).sorted().filter { entry in
-        fits(entry)
-          && (try? directory.read(place + entry)).flatMap { ClusterKey.parse($0.bytes) } == nil
-      }.map { place + $0 }
+      let entries: [Substring?: [String]] = keyEntries(in: place)
+      return Set(stems.flatMap { entries[$0] ?? [] }).sorted().map { place + $0 }.filter {
+        (try? directory.read($0)).flatMap { ClusterKey.parse($0.bytes) } == nil
+      }
     }
+  }
+
+  /// Hundreds of certificates may share a directory, so it is listed once.
+  private mutating func keyEntries(in place: String) -> [Substring?: [String]] {
+    if let known = keyEntries[place] { return known }
+    var found: [Substring?: [String]] = [:]
+    for entry in (try? Files.names(in: "\(directory.root)/\(place)")) ?? [] {
+      for suffix in [".key", ".KEY", ".key.pem", "-key.pem", "_key.pem"] where entry.hasSuffix(suffix) {
+        found[entry.dropLast(suffix.count), default: []].append(entry)
+      }
+      if ["privkey.pem", "key.pem", "private.key"].contains(entry) { found[nil, default: []].append(entry) }
+    }
+    keyEntries[place] = found
+    return found
   }
 }

@@ -62,10 +62,7 @@ struct LocalFiles {
 
   /// The files on this disk that a configuration file names.
   private func named(by main: Bundle.File) -> [String: Bundle.File]? {
-    guard let configuration = try? Configuration.parse(main.bytes, file: directory.file) else { return nil }
-    return try? BundleCollector(
-      main: main, configuration.namedFiles(in: main.bytes, file: directory.file), in: directory
-    ).bundle.files
+    try? BundleCollector(main: main, place.parsed.namedFiles(main.bytes), in: directory).bundle.files
   }
 
   /// The files for TLS that the bundle brings into use. A check must not judge a leftover that has the same name.

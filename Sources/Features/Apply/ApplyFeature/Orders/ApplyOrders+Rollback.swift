@@ -25,11 +25,9 @@ extension ApplyOrders {
       var main = own
       main.bytes = try withPresentMembers(text, of: running.bytes)
       var draft = try Draft(main: main, path: "the earlier configuration", request)
-      let named = try parse(main.bytes, shownAs: draft.path).namedFiles(in: main.bytes, file: place.directory.file)
-      let secrets = named.secrets.compactMap(place.directory.name)
-      let former = try parse(text).namedFiles(in: text, file: place.directory.file).secrets.compactMap(
-        place.directory.name)
-      draft.files = (bundle?.files ?? [:]).filter { !(secrets + former).contains($0.key) }
+      let secrets = Set(try place.parsed.namedFiles(main.bytes).secrets.compactMap(place.directory.name))
+      let former = Set(try place.parsed.namedFiles(text).secrets.compactMap(place.directory.name))
+      draft.files = (bundle?.files ?? [:]).filter { !secrets.contains($0.key) && !former.contains($0.key) }
       // These were added to a directory that the earlier version sent too.
       draft.removed = (installed?.files ?? [:]).keys.filter { bundle?.removes($0) == true && !secrets.contains($0) }
         .sorted()
@@ -162,7 +160,7 @@ extension ApplyOrders {
     }
     // The join of the third voter has added the database, which is no content to go back from.
     if !wanted.services.isEmpty { editor.activateWaitingLines() }
-    let parsed = try? Configuration.parse(editor.bytes, file: place.directory.file)
+    let parsed = try? place.parsed.configuration(editor.bytes)
     guard isAlike(parsed) == (true, true), tokens.allSatisfy({ hasPresent($0.1, parsed) }) else {
       throw Refusal(
         .conflict, "the earlier configuration is incompatible with the current members, keys and tokens",

@@ -61,7 +61,7 @@ struct ApplyOrders: ClusterReading, Sendable {
   }
 
   func parse(_ bytes: [UInt8], shownAs path: String? = nil) throws -> Configuration {
-    do throws(SettingsError) { return try Configuration.parse(bytes, file: place.directory.file) } catch {
+    do throws(SettingsError) { return try place.parsed.configuration(bytes) } catch {
       var shown = error
       shown.file = path ?? error.file
       throw Refusal(.invalid, "\(shown.file) has errors, so nothing was applied", lines: shown.lines)
@@ -91,7 +91,7 @@ struct ApplyOrders: ClusterReading, Sendable {
       )
     }
     try keepSurvivors(in: members)
-    var (bundle, warnings) = try collect(draft, after)
+    var (bundle, warnings) = try collect(draft)
     GeneratedSecrets(place: place).complete(&bundle, running: running.bytes, members: members.members.map(\.name))
     bundle.files[ApplyKeys.publicName] = keys.publicFile
 
@@ -233,8 +233,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     return ChangeScope(from: before, to: after, keysDiffer: place.keys(of: after, in: bundle) != keys)
   }
 
-  private func collect(_ draft: Draft, _ configuration: Configuration) throws -> (Bundle, [String]) {
-    let named = configuration.namedFiles(in: draft.main.bytes, file: place.directory.file)
+  private func collect(_ draft: Draft) throws -> (Bundle, [String]) {
+    let named = try place.parsed.namedFiles(draft.main.bytes)
     let collector = try BundleCollector(main: draft.main, named, in: place.directory)
     var bundle = collector.bundle
     if draft.isRollback, let installed = place.store.installed {

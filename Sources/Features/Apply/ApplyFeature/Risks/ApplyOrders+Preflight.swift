@@ -31,7 +31,7 @@ extension ApplyOrders {
     var warnings: [String] = MovedMembers(in: change.after, place).warnings
     // A member that catches up only repeats a committed version.
     if !record.isBehind,
-      let losses: TLSLosses = TLSLosses(from: place.store.installed, to: bundle, in: place.directory, agent)
+      let losses: TLSLosses = TLSLosses(to: bundle, place, agent)
     {
       let found: (risks: [Risk], warnings: [String]) = losses.check(change.after, isRollback: draft.isRollback)
       (risks, warnings) = (risks + found.risks, warnings + found.warnings)

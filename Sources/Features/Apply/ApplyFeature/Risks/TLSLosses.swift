@@ -12,14 +12,17 @@ struct TLSLosses {
   private static let orderedNames: String = "acme.names"
 
   private let directory: ConfigurationDirectory
+  private let parsed: ParsedTexts
   private let installed: Bundle
   private let bundle: Bundle
   private let reader: any TLSFileReader
   private let rows: [APICertificate]
 
-  init?(from installed: Bundle?, to bundle: Bundle, in directory: ConfigurationDirectory, _ agent: any RunningAgent) {
-    guard let installed, let reader = agent.parts.first(offering: (any TLSFileReader).self) else { return nil }
-    (self.installed, self.bundle, self.directory, self.reader) = (installed, bundle, directory, reader)
+  init?(to bundle: Bundle, _ place: ApplyPlace, _ agent: any RunningAgent) {
+    guard let installed = place.store.installed, let reader = agent.parts.first(offering: (any TLSFileReader).self)
+    else { return nil }
+    (self.installed, self.bundle, self.reader) = (installed, bundle, reader)
+    (directory, parsed) = (place.directory, place.parsed)
     rows = agent.certificates
   }
 
@@ -29,7 +32,7 @@ struct TLSLosses {
     func note(_ kind: RiskKind, _ problem: String, _ advice: String, isAccepted: Bool = false) {
       if isAccepted { warnings.append(problem) } else { risks.append(Risk(kind, problem, remedy: advice)) }
     }
-    for old in (try? Configuration.parse(installed.main.bytes, file: directory.file))?.listeners ?? [] {
+    for old in (try? parsed.configuration(installed.main.bytes))?.listeners ?? [] {
       let new =
         after.listeners.first { $0.name == old.name }
         ?? after.listeners.first { $0.bind.contains(where: old.bind.contains) }
@@ -65,19 +68,21 @@ struct TLSLosses {
   }
 
   private func files(of tls: ListenerTLS, in bundle: Bundle) -> [String: [UInt8]] {
-    let places = tls.paths.compactMap(directory.name)
-    return bundle.files.filter { name, _ in places.contains { name.isAtOrBelow($0) } }.mapValues(\.bytes)
+    let places: Set<String> = places(of: tls)
+    return bundle.files.filter { $0.key.isAtOrBelow(anyOf: places) }.mapValues(\.bytes)
   }
+
+  private func places(of tls: ListenerTLS) -> Set<String> { Set(tls.paths.compactMap(directory.name)) }
 
   private func isSent(_ path: String) -> Bool {
     directory.name(of: path).map { name in !(bundle.links ?? []).contains(where: name.isAtOrBelow) } ?? false
   }
 
   private func lostNames(of listener: String, from old: ListenerTLS, to new: ListenerTLS) -> [(String, [String])] {
-    func names(_ file: (key: String, value: [UInt8]), _ tls: ListenerTLS) -> [String] {
-      reader.facts(of: file.value, entry: tls.paths.compactMap(directory.name).contains(file.key) ? nil : file.key)
-        .names
+    func names(_ file: (key: String, value: [UInt8]), _ named: Set<String>) -> [String] {
+      reader.facts(of: file.value, entry: named.contains(file.key) ? nil : file.key).names
     }
+    let (oldNamed, newNamed, newPaths) = (self.places(of: old), self.places(of: new), Set(new.paths))
     let next = files(of: new, in: bundle)
     let gone = files(of: old, in: installed).filter {
       next[$0.key] != $0.value && isSent("\(directory.root)/\($0.key)")
@@ -90,25 +95,27 @@ struct TLSLosses {
     )
     .filter { wanted.isDisjoint(with: APICertificate.names(covering: $0)) }
     // The names below a new path that no bundle carries are unknown.
-    guard !gone.isEmpty || !dropped.isEmpty, Set(new.paths).subtracting(old.paths).allSatisfy(isSent) else { return [] }
-    let newPlaces = Set(new.paths).subtracting(old.paths).compactMap(directory.name)
+    guard !gone.isEmpty || !dropped.isEmpty, newPaths.subtracting(old.paths).allSatisfy(isSent) else { return [] }
+    let newPlaces = newPaths.subtracting(old.paths).compactMap(directory.name)
     if (bundle.links ?? []).contains(where: { newPlaces.contains(where: $0.isAtOrBelow) }) { return [] }
-    var covered = Set(next.flatMap { names($0, new) })
+    var covered = Set(next.flatMap { names($0, newNamed) })
     for row in rows where row.use == .listener && row.listener == listener && row.state != .expired {
-      if !isSent(row.file), new.paths.contains(where: row.file.isAtOrBelow) { covered.formUnion(row.names) }
+      if !isSent(row.file), row.file.isAtOrBelow(anyOf: newPaths) { covered.formUnion(row.names) }
     }
     // A certificate of a staging CA replaces no publicly trusted one.
     let trustedFiles = wanted.isEmpty ? [] : publiclyTrusted(gone)
     let untrusted = trustedFiles.isEmpty ? [] : issued.subtracting(publiclyTrusted(orderedFiles))
     let places =
-      gone.sorted { $0.key < $1.key }.map { ($0.key, names($0, old)) } + [(Self.orderedNames, dropped.sorted())]
+      gone.sorted { $0.key < $1.key }.map { ($0.key, names($0, oldNamed)) } + [(Self.orderedNames, dropped.sorted())]
     return places.compactMap { place, names -> (String, [String])? in
       // The agent keeps the certificates of a path that leaves the configuration until ACME replaces them.
       let isKept =
-        (try? directory.read(place)) != nil && !new.paths.compactMap(directory.name).contains(where: place.isAtOrBelow)
+        (try? directory.read(place)) != nil && !place.isAtOrBelow(anyOf: newNamed)
       let ordered = isKept ? wanted : wanted.intersection(issued)
-      let replaced = covered.union(trustedFiles.contains(place) ? ordered.subtracting(untrusted) : ordered)
-      let lost = names.filter { replaced.isDisjoint(with: APICertificate.names(covering: $0)) }
+      let replacing = trustedFiles.contains(place) ? ordered.subtracting(untrusted) : ordered
+      let lost = names.filter { name in
+        !APICertificate.names(covering: name).contains { covered.contains($0) || replacing.contains($0) }
+      }
       return lost.isEmpty ? nil : (place, lost)
     }
   }
@@ -150,4 +157,14 @@ struct TLSLosses {
 
 extension String {
   fileprivate func isAtOrBelow(_ place: String) -> Bool { self == place || hasPrefix(place + "/") }
+
+  /// Looks up this path and the directories above it, so its time does not grow with `places`.
+  func isAtOrBelow(anyOf places: Set<String>) -> Bool {
+    var path: Substring = self[...]
+    while !places.contains(String(path)) {
+      guard let slash: Index = path.lastIndex(of: "/") else { return false }
+      path = path[..<slash]
+    }
+    return true
+  }
 }

@@ -52,9 +52,7 @@ struct GeneratedSecrets {
   }
 
   private func names(in text: [UInt8]) -> Set<String> {
-    let file: String = place.directory.file
-    let paths: Set<String> =
-      (try? Configuration.parse(text, file: file))?.namedFiles(in: text, file: file).generated ?? []
+    let paths: Set<String> = (try? place.parsed.namedFiles(text))?.generated ?? []
     return Set(paths.compactMap(place.directory.name))
   }
 }

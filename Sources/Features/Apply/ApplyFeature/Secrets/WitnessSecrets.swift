@@ -33,15 +33,15 @@ struct WitnessSecrets: ClusterReading {
   /// The names of the bundle's secret files that a witness does not need.
   private func unneeded(in bundle: Bundle) throws -> Set<String> {
     let directory = place.directory
-    let configuration = try Configuration.parse(bundle.main.bytes, file: directory.file)
-    let named = configuration.namedFiles(in: bundle.main.bytes, file: directory.file)
-    let secrets = named.secrets.union(named.certificates).compactMap(directory.name)
+    let configuration = try place.parsed.configuration(bundle.main.bytes)
+    let named = try place.parsed.namedFiles(bundle.main.bytes)
+    let secrets = Set(named.secrets.union(named.certificates).compactMap(directory.name))
     let needed = configuration.filesOfWitness(file: directory.file)
     // The collector finds the keys beside certificates, but only of files that are on this disk.
     let kept = Set(try BundleCollector(main: bundle.main, needed, in: directory).bundle.files.keys)
       .union(needed.paths.compactMap(directory.name))
     let all = bundle.files.filter { name, file in
-      secrets.contains { name == $0 || name.hasPrefix($0 + "/") } || file.holds("PRIVATE KEY-----")
+      name.isAtOrBelow(anyOf: secrets) || file.holds("PRIVATE KEY-----")
     }
     return Set(all.keys).subtracting(kept)
   }
@@ -67,7 +67,7 @@ struct WitnessSecrets: ClusterReading {
   }
 
   private func isWitness(in bundle: Bundle) -> Bool {
-    (try? Configuration.parse(bundle.main.bytes, file: place.directory.file))?.isWitness(plan.node) == true
+    (try? place.parsed.configuration(bundle.main.bytes))?.isWitness(plan.node) == true
   }
 
   /// If the version makes this member a witness, deletes apply.key and the files that it opens. Returns the bundle without those.
