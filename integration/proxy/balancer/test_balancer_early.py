@@ -177,8 +177,7 @@ def test_an_unread_body_is_no_request_of_another_client(when):
 
 @pytest.mark.parametrize("fault", ["half-close", "bad chunk", "too much"])
 def test_a_whole_answer_arrives_whatever_becomes_of_the_body(fault):
-    # More than the client's socket takes, but little enough for the balancer to have read all of it.
-    size = 120_000
+    size = 1_000_000
 
     def handler(connection, _):
         Reader(connection).head()
@@ -197,6 +196,50 @@ def test_a_whole_answer_arrives_whatever_becomes_of_the_body(fault):
         time.sleep(0.3)
         assert client.reader.response()[0] == 200
         assert client.ended()
+
+
+def test_a_client_that_sends_too_much_before_it_reads_gets_its_early_response(tmp_path):
+    size = 4_000_000
+
+    def handler(connection, _):
+        Reader(connection).head()
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + b"x" * size)
+        time.sleep(2)
+
+    with front(handler, log=tmp_path / "log", body_size=10_000) as balancer, Client(balancer.port, timeout=20) as client:
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65_536)
+        client.send(request("chunked", 0))
+        assert select.select([client.socket], [], [], 10)[0]
+        time.sleep(0.3)
+        client.send(in_framing("chunked", SMUGGLED * 500_000))
+        assert client.reader.response()[0::2] == (200, b"x" * size)
+        assert client.ended() and len(balancer.backend.connections) == 1
+        assert only_line(tmp_path / "log")["end"] == "request body too large"
+
+
+def test_a_response_that_needs_the_rest_of_a_broken_body_is_cut_off(tmp_path):
+    size, ends = 1_000_000, []
+
+    def handler(connection, _):
+        reader = Reader(connection)
+        _, fields = reader.head()
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % (size + 1) + b"x" * size)
+        try:
+            reader.body(fields)
+        except OSError as error:
+            ends.append(type(error))
+
+    with front(handler, log=tmp_path / "log") as balancer, Client(balancer.port, timeout=20) as client:
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65_536)
+        client.send(request("counted", 1000))
+        assert select.select([client.socket], [], [], 10)[0]
+        time.sleep(0.3)
+        client.socket.shutdown(socket.SHUT_WR)
+        time.sleep(0.1)
+        with pytest.raises(ConnectionResetError):
+            client.reader.response()
+        await_that(lambda: ends == [ConnectionResetError])
+        assert only_line(tmp_path / "log")["end"] == "client closed while request body was read"
 
 
 def test_a_server_that_leaves_the_body_unread_holds_up_nobody_else():

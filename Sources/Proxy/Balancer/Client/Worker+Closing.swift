@@ -111,7 +111,7 @@ extension Worker {
     }
   }
 
-  /// Drops the bytes that have come. While the last answer still waits for the client (`closing`), that alone has a deadline.
+  /// Drops the bytes that have come. While the last answer still waits for the client, that alone has a deadline.
   @inline(never)
   mutating func linger(_ index: ClientIndex, _ client: Client) {
     var turn = 0
@@ -126,16 +126,16 @@ extension Worker {
         client.pointee.droppedByteCount &+= Int32(truncatingIfNeeded: count)
         let end = client.pointee.idleSince &+ Self.longestLingering
         if client.pointee.droppedByteCount > Self.largestLinger || client.pointee.phase == .lingering && tick >= end {
-          closeClient(index, client, abortively: client.pointee.phase == .closing)
+          closeClient(index, client, abortively: client.pointee.phase != .lingering)
           return
         }
         if client.pointee.phase == .lingering {
           noteProgress(index, client, count, isLast: false, span: min(lingeringSpan(client), end &- tick))
         }
       case .blocked: return
-      case .ended where client.pointee.phase == .closing: return
+      case .ended where client.pointee.phase != .lingering: return
       case .ended, .failed:
-        closeClient(index, client, abortively: client.pointee.phase == .closing)
+        closeClient(index, client, abortively: client.pointee.phase != .lingering)
         return
       }
     }

@@ -17,6 +17,8 @@ struct Exchange: SlabItem {
   var isPastHolding = false
   /// No more of the request will be sent: the server does not take it.
   var bodyIsDropped = false
+  /// The client has broken off or spoiled its body while the response waited for it. `notes.ending` says how.
+  var bodyIsBroken = false
   var method = RequestMethod.other
   var isOldVersion = false
   var wantsUpgrade = false

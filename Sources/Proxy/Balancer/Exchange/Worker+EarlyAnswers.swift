@@ -72,14 +72,29 @@ extension Worker {
     finishExchange(index, upstream, place, clients[place], isClean: false, ending)
   }
 
-  /// The body cannot go on, by the client's doing. Declines if the answer is not whole either: then only a reset tells.
+  /// The body cannot go on, by the client's doing. Declines if the response waits for the server: then only a reset tells.
   @inline(never)
   mutating func endIfAnswered(_ client: Client, _ ending: Ending) -> Handling {
     let server = client.pointee.upstream
-    guard client.pointee.phase == .body, server.exists, upstreams[server].pointee.phase == .answered else {
-      return .declined
+    guard client.pointee.phase == .body, server.exists else { return .declined }
+    guard upstreams[server].pointee.phase == .answered else {
+      return endAfterResponse(client, upstreams[server], ending)
     }
     endAnswered(server, upstreams[server], ending)
+    return .taken
+  }
+
+  /// A response that waits for its client is read no further, so the server may have sent all of it. It goes on as long as the
+  /// server delivers, and the rest of the body is dropped. Both connections end with it.
+  private mutating func endAfterResponse(_ client: Client, _ upstream: Upstream, _ ending: Ending) -> Handling {
+    guard upstream.pointee.phase == .body, client.pointee.exchange.headIsSent, !client.pointee.stream.output.isEmpty,
+      !client.pointee.carrier.exists
+    else { return .declined }
+    (client.pointee.exchange.bodyIsBroken, client.pointee.exchange.bodyIsDropped) = (true, true)
+    client.pointee.exchange.notes.ending = ending
+    // The server may give up for lack of the body.
+    upstream.pointee.isExcused = true
+    goOnLater(upstream.pointee.client, client)
     return .taken
   }
 

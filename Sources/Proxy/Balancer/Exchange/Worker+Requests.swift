@@ -46,6 +46,7 @@ extension Worker {
       case .head:
         // Answers of ours that are not taken must not pile up.
         if !client.pointee.stream.output.isEmpty { return }
+      case .body where client.pointee.exchange.bodyIsBroken: return linger(index, client)
       case .body: if !serverTakesBody(client) { return }
       case .proxyHeader: break
       default: return

@@ -380,7 +380,7 @@ extension Worker {
     _ ending: Ending = .complete
   ) {
     let isClean = isClean && !upstream.pointee.stream.peerClosed && isDrained(upstream)
-    var isReusable = false
+    var (isReusable, ending): (Bool, Ending) = (false, ending)
     switch standing(client).answerEnded(isClean: isClean) {
     case .awaitRest:
       changePhase(of: upstream, by: .respondedEarly)
@@ -391,7 +391,9 @@ extension Worker {
         !upstream.pointee.isOutdated
         || upstream.pointee.isPinned && client.pointee.exchange.signsIn && client.pointee.exchange.notes.status == 401
     case .closeUpstream: break
-    case .closeBoth: client.pointee.keepsAlive = false
+    case .closeBoth:
+      client.pointee.keepsAlive = false
+      if client.pointee.exchange.bodyIsBroken { ending = client.pointee.exchange.notes.ending }
     }
     if client.pointee.exchange.notes.status < 500 { sample(client, of: upstream.pointee.server, isError: false) }
     noteEnd(client, ending)

@@ -50,7 +50,9 @@ extension Worker {
       && (client.pointee.exchange.notes.retryCount > 0
         || client.pointee.exchange.layers?.pointee.auth ?? AuthState.none != AuthState.none)
       && !client.pointee.exchange.headIsSent
-    timers.set(index, tick &+ (hasEnded ? min(time, Self.patienceAfterClientEnded) : time))
+    // The server may wait for the rest of a broken body, which never comes.
+    let isShort: Bool = hasEnded || client.pointee.exchange.bodyIsBroken
+    timers.set(index, tick &+ (isShort ? min(time, Self.patienceAfterClientEnded) : time))
   }
 
   /// The body is read: the client's time runs, or the server's to say that the body is wanted.
@@ -164,6 +166,7 @@ extension Worker {
       closeClient(index, client, abortively: true)
       return
     }
+    if client.pointee.exchange.bodyIsBroken { return cutOff(index, client) }
     if upstream.pointee.phase == .answered {
       answeredIsLate(index, client, server, upstream)
       return
