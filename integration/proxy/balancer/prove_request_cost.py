@@ -117,7 +117,9 @@ class Stage(ProxyStage):
         (programs / "profiles").mkdir()
         (programs / "profiles").chmod(0o777)
         self.start_agent(configuration, str(programs), plain=PLAIN_PORT, tls=TLS_PORT, dump=DUMP_PORT, pem=self.pem)
-        self.wait_for(f"http://127.0.0.1:{PLAIN_PORT}/")
+        # Valgrind translates all code of the start and of the first request, which is slow on a busy machine.
+        request = ("curl", "-sf", "-m", "20", f"http://127.0.0.1:{PLAIN_PORT}/")
+        wait_until(lambda: host.run(*request, check=False, timeout=30).returncode == 0, 120, "a response from the balancer")
         threads = Path("/proc", (programs / "pid").read_text().strip(), "task")
         [self.worker] = [thread for thread in threads.iterdir() if (thread / "comm").read_text().startswith("worker")]
 
