@@ -313,6 +313,8 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   /// By pool with `balance: one`: the name of its writer.
   package var writers: [String: String] = [:]
   package var shortages: [Shortage] = []
+  /// Only one status has each sample.
+  package var traffic: TrafficSample?
 
   package init(pools: [PoolStatus], listeners: [ListenerStatus], warnings: [String]) {
     self.pools = pools

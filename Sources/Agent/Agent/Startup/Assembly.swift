@@ -39,6 +39,7 @@ struct Assembly {
       features, file, options, directories, certificates, logger)
     parts.append(CacheController(context, supervisor: supervisor))
     parts.append(DeletionRelay(context, supervisor: supervisor))
+    parts.append(TrafficRecorder(context))
     parts.append(LoopbackServers(context))
     parts.append(BusyPortKeeper(supervisor, features: parts))
     parts.append(DescriptorCheck(descriptorLimit: descriptorLimit))

@@ -94,6 +94,7 @@ extension SupervisorLoop {
         view.balancerAt = Clock.monotonic
         return !status.repeats(exchange(&view.balancer, with: status))
       }
+      if let sample: TrafficSample = status.traffic { notify(.traffic(sample)) }
       knownPools = status.pools
       if balancer.isReady { poolsAre(status.pools) }
       for (event, words) in serverEvents.takeSummaries(now: Clock.monotonic) {

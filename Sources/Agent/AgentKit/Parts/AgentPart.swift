@@ -2,6 +2,7 @@
 // order of their list, and stops them in the reverse order. Every requirement does nothing by default.
 
 package import APIModel
+package import Control
 package import Intents
 internal import Kernel
 package import Primitives
@@ -131,4 +132,5 @@ package enum ChildNotice: Sendable {
   case pagesDeleted([UInt64])
   /// See `BalancerReport.writersTaken`.
   case writersTaken(serial: UInt64)
+  case traffic(TrafficSample)
 }

@@ -50,6 +50,7 @@ struct Housekeeper: ~Copyable {
   private var revisions: [(revision: UInt64, generation: UInt64)] = []
 
   private var rates = RateBook()
+  private var traffic: TrafficSampler = TrafficSampler()
   private var meters: ProxyMeters = ProxyMeters()
   private var ejections = EjectionWatch()
   private var writers: WriterDispatch = WriterDispatch()
@@ -411,7 +412,7 @@ struct Housekeeper: ~Copyable {
         registry, unknownPools: names.unknownPools(now), now: now, warnings: warnings, rates: &rates)
       status.dns = plane.base.dns?.port == nil ? nil : sites.server?.figures
       status.hostOutages = plane.shared.nameFailures.outages(now: now)
-      status.failingServers = ejections.last.failingServers
+      (status.failingServers, status.traffic) = (ejections.last.failingServers, traffic.sample(plane, now: now))
       status.cache = plane.cache.status(pools: plane.configuration.pools, now: now)
       (status.errorFindings, status.writers) = (ejections.last.findings, writers.names)
       report(.status(status))
