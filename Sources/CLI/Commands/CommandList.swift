@@ -32,7 +32,8 @@ package enum CommandList {
         Entry(ApplyCommand.self, "send the edited configuration to all members"),
         Entry(ExplainCommand.self, "say why something is in its state, and what changes it"),
         Entry(EventsCommand.self, "show or follow the event log"),
-        Entry(TopCommand.self, "watch rates and latencies"),
+        Entry(ErrorsCommand.self, "show the last failed and slow requests"),
+        Entry(TopCommand.self, "watch rates and latencies, or the busiest clients"),
       ]),
     Group(
       title: "Inspect",

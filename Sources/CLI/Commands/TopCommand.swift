@@ -13,9 +13,13 @@ struct TopCommand: ParsableCommand {
       All rates and times cover the last interval. P50, P90 and P99 are the times
       from a request to the first byte of its response. Ctrl-C exits.
       A narrow terminal shows the most important columns; a pipe gets all of them.
+      --clients counts requests and TCP connections of the last 10 to 20 seconds, also
+      refused ones. Under load, its numbers are estimates.
       """)
 
   @OptionGroup var connection: ConnectionOptions
+  @Flag(help: "Show the busiest clients of all members instead.")
+  var clients: Bool = false
   @Flag(help: "Show one interval and exit.")
   var once = false
   @Option(
@@ -29,28 +33,38 @@ struct TopCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
+    if clients { return try watchClients(client) }
     if let status = try? client.get(Endpoints.status), status.membership != nil, status.listeners.isEmpty {
       throw CommandFailure(
         "this server has no listeners, so it has no traffic statistics (run `afloat top` on a core member)")
     }
     var before = try client.get(Endpoints.figures)
-    let isLive = !once && !connection.json && Terminal.outputIsTerminal
     while true {
       // Behind a signal the pause is shorter, and the interval as long as it was.
       Terminal.pause(.nanoseconds(Int64(interval * 1e9)))
       let now = try client.get(Endpoints.figures)
       let status = try client.get(Endpoints.status)
       let top = TopFigures(status, from: before, to: now, time: .now)
-      if connection.json {
-        Terminal.write(try JSONLine.text(top))
-      } else {
-        // Home, and what is left of the last picture cleared: no flicker.
-        let text = connection.views.top(top)
-        Terminal.write(isLive ? "\u{1b}[H" + text.replacing("\n", with: "\u{1b}[K\n") + "\u{1b}[J" : text)
-      }
+      try show(top) { $0.top(top) }
       if once { return }
-      if !isLive && !connection.json { Terminal.write("\n") }
       before = now
     }
+  }
+
+  private func watchClients(_ client: AgentClient) throws {
+    while true {
+      let busiest: APIClients = try client.get(Endpoints.clients)
+      try show(busiest) { $0.clients(busiest) }
+      if once { return }
+      Terminal.pause(.nanoseconds(Int64(interval * 1e9)))
+    }
+  }
+
+  private func show(_ value: some Encodable, _ render: (Views) -> String) throws {
+    if connection.json { return Terminal.write(try JSONLine.text(value)) }
+    let text: String = render(connection.views)
+    if once || !Terminal.outputIsTerminal { return Terminal.write(once ? text : text + "\n") }
+    // Home, and what is left of the last picture cleared: no flicker.
+    Terminal.write("\u{1b}[H" + text.replacing("\n", with: "\u{1b}[K\n") + "\u{1b}[J")
   }
 }

@@ -202,6 +202,8 @@ package enum BalancerCommand: Codable, Sendable {
   case figures(token: UInt64, scope: FiguresScope? = nil)
   /// Answered by `BalancerReport.cache`.
   case cache(CacheRequest, token: UInt64)
+  /// Answered by `BalancerReport.recent`.
+  case recent(RecentQuery, token: UInt64)
   /// Stop accepting, let connections finish within that time, reset what is left, then exit.
   case shutdown(within: TimeSpan)
 }
@@ -350,6 +352,7 @@ package enum BalancerReport: Codable, Sendable {
   case writersTaken(serial: UInt64)
   case figures(BalancerFigures, token: UInt64)
   case cache(CacheResult, token: UInt64)
+  case recent(RecentRequests, token: UInt64)
   /// See `PageDeletion.id`.
   case pagesDeleted([UInt64])
   /// Asks for SYNs to these addresses, and to no others, to be dropped on all listening sockets, because some kernels let

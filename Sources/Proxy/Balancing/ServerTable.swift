@@ -52,6 +52,9 @@ package struct TriedServers: Sendable {
     return true
   }
 
+  /// In the order of the attempts.
+  package subscript(place: Int) -> Int { Int(indexes[place]) }
+
   /// The same servers by other numbers; those that have none (negative) are left out.
   package func renumbered(_ number: (Int) -> Int) -> TriedServers {
     var result = TriedServers()

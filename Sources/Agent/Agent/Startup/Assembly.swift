@@ -40,6 +40,7 @@ struct Assembly {
     parts.append(CacheController(context, supervisor: supervisor))
     parts.append(DeletionRelay(context, supervisor: supervisor))
     parts.append(TrafficRecorder(context))
+    parts.append(RecentRequestCollector(context, supervisor: supervisor))
     parts.append(LoopbackServers(context))
     parts.append(BusyPortKeeper(supervisor, features: parts))
     parts.append(DescriptorCheck(descriptorLimit: descriptorLimit))

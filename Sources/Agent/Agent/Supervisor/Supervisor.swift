@@ -31,6 +31,7 @@ package final class Supervisor: ChildControls {
     case figures(FiguresScope?, CheckedContinuation<BalancerFigures, any Error>)
     /// Without a continuation, nobody waits for the result.
     case cache(CacheRequest, CheckedContinuation<CacheResult, any Error>?)
+    case recent(RecentQuery, CheckedContinuation<RecentRequests, any Error>)
     case accessLog(OpenedLog?)
     case nameServer((any SharedSockets)?)
     case names([NameOrder])

@@ -1,4 +1,4 @@
-// Questions to the balancer about its statistics and its cache, and its responses.
+// Questions to the balancer about its statistics, its cache and its recent requests, and its responses.
 
 internal import AgentKit
 package import Control
@@ -55,6 +55,11 @@ extension Supervisor {
   package func figures(of scope: FiguresScope?) async throws -> BalancerFigures {
     try await withCheckedThrowingContinuation { continuation in post(.figures(scope, continuation)) }
   }
+
+  /// Throws `Refusal` if the balancer does not respond.
+  func recentRequests(_ query: RecentQuery) async throws -> RecentRequests {
+    try await withCheckedThrowingContinuation { continuation in post(.recent(query, continuation)) }
+  }
 }
 
 /// All questions that wait for the balancer. `ask` returns the command for it, unless the question is settled already.
@@ -63,8 +68,9 @@ struct BalancerQuestions {
   var figures: PendingReplies<BalancerFigures> = PendingReplies(of: "statistics", timeout: .seconds(3))
   /// A page is fetched on up to four listeners, for 10 s each.
   var cache: PendingReplies<CacheResult> = PendingReplies(of: "cache results", timeout: .seconds(45))
+  var recent: PendingReplies<RecentRequests> = PendingReplies(of: "recent requests", timeout: .milliseconds(1_500))
 
-  var nextDeadline: Instant { min(figures.nextDeadline, cache.nextDeadline) }
+  var nextDeadline: Instant { min(figures.nextDeadline, cache.nextDeadline, recent.nextDeadline) }
 
   /// `isPlanned` is false on a node without a balancer.
   mutating func ask(
@@ -74,6 +80,14 @@ struct BalancerQuestions {
   {
     if isPlanned { return figures.add(reply, isServing: isServing).map { .figures(token: $0, scope: scope) } }
     reply.resume(returning: BalancerFigures(taken: Clock.monotonic.nanoseconds))
+    return nil
+  }
+
+  mutating func ask(
+    _ query: RecentQuery, _ reply: PendingReplies<RecentRequests>.Reply, isPlanned: Bool, isServing: Bool
+  ) -> BalancerCommand? {
+    if isPlanned { return recent.add(reply, isServing: isServing).map { .recent(query, token: $0) } }
+    reply.resume(returning: RecentRequests())
     return nil
   }
 
@@ -88,10 +102,12 @@ struct BalancerQuestions {
   mutating func expire(_ now: Instant) {
     figures.expire(now)
     cache.expire(now)
+    recent.expire(now)
   }
 
   mutating func refuseAll(_ why: String) {
     figures.refuseAll(why)
     cache.refuseAll(why)
+    recent.refuseAll(why)
   }
 }

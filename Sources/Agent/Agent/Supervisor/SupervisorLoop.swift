@@ -137,6 +137,7 @@ final class SupervisorLoop {
       case .reload(_, _, let reply), .servers(_, let reply):
         reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
       case .figures(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+      case .recent(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
       case .cache(_, let reply): reply?.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
       default: break
       }
@@ -197,6 +198,8 @@ final class SupervisorLoop {
     case .servers(let plan, let reply): startReload(plan, supervisor.sockets, reply, onlyServers: true)
     case .figures(let scope, let reply):
       questions.ask(scope, reply, isPlanned: plan.balancer != nil, isServing: balancer.isReady).map { tellBalancer($0) }
+    case .recent(let query, let reply):
+      questions.ask(query, reply, isPlanned: plan.balancer != nil, isServing: balancer.isReady).map { tellBalancer($0) }
     case .cache(let request, let reply):
       questions.ask(request, reply, isRunning: balancer.isRunning, isServing: balancer.isReady).map { tellBalancer($0) }
     case .accessLog(let opened):

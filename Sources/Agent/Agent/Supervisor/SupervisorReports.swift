@@ -121,6 +121,7 @@ extension SupervisorLoop {
     case .proofWanted: notify(.proofWanted)
     case .pagesDeleted(let ids): notify(.pagesDeleted(ids))
     case .figures(let answer, let token): questions.figures.answer(token, with: answer)
+    case .recent(let recent, let token): questions.recent.answer(token, with: recent)
     case .cache(let result, let token): questions.cache.answer(token, with: result)
     case .quietened(let token):
       if let vip = handovers.quietened(token) { tellElector(.handoverReady(vip: vip)) }

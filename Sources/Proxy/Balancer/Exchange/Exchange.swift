@@ -9,7 +9,7 @@ struct Exchange: SlabItem {
   var generation: UInt32 = 0
   var nextFree: Int32 = -1
   /// The request as it goes to the server: head and, if small, body. Kept until an answer begins, to be sent again
-  /// if it is safe.
+  /// if it is safe. After that it is empty; see `retireRequest`.
   var request = Buffer()
   /// How much of `request` has been sent on the present connection.
   var requestSentCount: Int32 = 0

@@ -187,7 +187,7 @@ extension Worker {
 
   /// Sends the head from the scratch memory, and then the file.
   mutating func beginFile(_ index: ClientIndex, _ client: Client, _ file: SentFile, headByteCount written: Int) {
-    dropRequest(client)
+    retireRequest(client)
     client.pointee.file = file
     changePhase(of: client, by: .fileBegan)
     client.pointee.exchange.headIsSent = true

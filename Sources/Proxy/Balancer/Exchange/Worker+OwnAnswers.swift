@@ -89,7 +89,6 @@ extension Worker {
 
   /// Sends an answer from the scratch memory and goes on to the next request, or to closing.
   mutating func finishAnswer(_ place: ClientIndex, _ client: Client, _ count: Int, closes: Bool) {
-    dropRequest(client)
     let count = addHSTS(client, toOwnAnswer: count)
     let ending = noteOwnAnswer(client, count)
     if !client.pointee.stream.write(scratch, count, &buffers) {

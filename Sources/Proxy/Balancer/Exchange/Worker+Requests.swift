@@ -164,6 +164,7 @@ extension Worker {
     noteBeginning(client, head)
     describeRequest(client, head)
     if listener.pointee.layers != nil { beginLayers(client, &head) }
+    countClient(client)
     return dispatchRequest(index, client, &head, options, count)
   }
 
@@ -226,6 +227,7 @@ extension Worker {
     let pool = snapshot.pools.at(client.pointee.exchange.pool)
     let waits = !server.exists && cause.isFull && pool.pointee.terms.queueSize > 0
     if !server.exists && !waits {
+      keepRequestLine(client, of: head)
       // The rest of what came belongs to this request or to the next one.
       holdRest(client, head, count)
       if !cause.isNoneUp

@@ -167,7 +167,7 @@ extension Worker {
     client.pointee.exchange.headIsSent = true
     client.pointee.exchange.notes.headOut &+= UInt32(truncatingIfNeeded: written)
     if Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count {
-      dropRequest(client)
+      retireRequest(client)
     }
     changePhase(of: upstream, by: .headParsed)
     upstream.pointee.bodyRemaining = max(0, head.contentLength)

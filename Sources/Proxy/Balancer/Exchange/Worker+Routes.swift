@@ -252,6 +252,11 @@ extension Worker {
   mutating func respond(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, fields: Text, body: Text
   ) {
+    // "HTTP/1.1 503 …": the status alone would blame a server.
+    if start[9] == UInt8(ascii: "5") {
+      if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .answeredHere }
+      keepRequestLine(client, of: head)
+    }
     takeWholeBody(client, head, count)
     sendPrepared(index, client, start, fields: fields, body: body)
   }

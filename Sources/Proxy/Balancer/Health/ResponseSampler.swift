@@ -71,6 +71,7 @@ extension Worker {
   /// Also for a failure that a retry, a copy or an error page hides. It wakes the main thread, at most once for each round.
   @inline(never)
   func blame(_ server: ServerSlot, for failure: ServerFailure, _ client: Client) {
+    client.pointee.exchange.notes.serverFailures[Int(client.pointee.exchange.tried.count)] = failure
     let load: UnsafeMutablePointer<ServerLoad> = shared.serverLoads + server.offset
     if failure.isOfConnection {
       load.pointee.failedConnections.wrappingAdd(1, ordering: .relaxed)

@@ -191,7 +191,7 @@ extension Worker {
     let before = client.pointee.exchange
     var exchange = Exchange(
       generation: before.generation, nextFree: before.nextFree, notes: before.notes, layers: layers)
-    (exchange.notes.server, exchange.notes.ending) = (.nobody, .none)
+    (exchange.notes.server, exchange.notes.ending, exchange.notes.serverFailures) = (.nobody, .none, ServerFailures())
     client.pointee.exchange = exchange
     var count = layers.pointee.head.count
     receiveStart.update(from: layers.pointee.head.bytes, count: count)

@@ -35,6 +35,8 @@ struct ExchangeNotes {
   var queueBefore: UInt32 = 0
   var queuedSince: Int64 = 0
   var connect = notReached
+  /// In the order of `Exchange.tried`, followed by the present server's.
+  var serverFailures: ServerFailures = ServerFailures()
   /// 0: none has been given.
   var requestID: UInt64 = 0
   /// What becomes of an X-Request-ID of the client's, where ids are logged.
@@ -77,6 +79,7 @@ extension Worker {
     client.pointee.exchange.notes.began = now.nanoseconds
     client.pointee.exchange.notes.bytesIn = Int64(count)
     if client.pointee.headSince != 0 { noteSlowHead(client) }
+    countClient(client)
     if RequestMethod.isHead(bytes, count: count) { client.pointee.exchange.method = .head }
     if snapshot.logDetail == .nothing { return }
     var start = 0
@@ -102,6 +105,7 @@ extension Worker {
   mutating func noteTunnel(_ client: Client) {
     client.pointee.exchange.notes.isUnderWay = true
     client.pointee.exchange.notes.began = now.nanoseconds
+    countClient(client)
     if snapshot.logDetail != .nothing { capture(client, line: .empty, .empty, .empty, .empty) }
   }
 
@@ -268,6 +272,9 @@ extension Worker {
       status: status, bytesIn: bytesIn, bytesOut: bytesOut, firstByteMicroseconds: firstByte,
       hasFirstByte: firstByteAt != 0, totalMicroseconds: total)
     if ending != .complete { lines.add(1, TrafficLines.endings + Int(ending.rawValue)) }
+    if ending != .complete || status >= 500 || firstByte >= Self.slowMicroseconds {
+      recordIfFailed(client, ending, total: total)
+    }
     let server = client.pointee.exchange.notes.server
     if server.exists {
       let ofServer: TrafficLines = counters.serverTraffic[server.offset]
@@ -340,6 +347,7 @@ extension Worker {
     lines.add(1, TrafficLines.endings + Int(ending.rawValue))
     lines.add(UInt64(bytesOut), TrafficLines.bytesOut)
     if isHTTP { lines.add(1, TrafficLines.responses + 4) }
+    recordRefusal(listener, address, ending, status: isHTTP ? 503 : 0, id: requestID)
     if snapshot.logDetail == .nothing { return }
     var record = LogRecord()
     record.isHTTP = isHTTP

@@ -223,6 +223,7 @@ struct Housekeeper: ~Copyable {
       var figures: BalancerFigures = FiguresAssembly(plane: plane, registry: registry).figures(selection, now: now)
       figures.proxies = meters.figures(selection, plane, registry, now: now)
       report(.figures(figures, token: token))
+    case .recent(let query, let token): report(.recent(plane.shared.recorders.respond(to: query), token: token))
     case .orders(let orders):
       note(registry.apply(orders, now: now), now)
       adjust(now) { $0.weights = orders.filter { $0.weight != nil } }

@@ -14,6 +14,7 @@ extension Worker {
     noteRetry(client, pool: pool)
     client.pointee.lastServer = server
     client.pointee.exchange.tried = TriedServers()
+    client.pointee.exchange.notes.serverFailures = ServerFailures()
     client.pointee.exchange.bodyIsDropped = false
     timers.set(index, tick &+ span)
     return .taken

@@ -56,6 +56,7 @@ extension Worker {
     }
     // The pause outlives a reload that gives the pool another algorithm.
     _ = client.pointee.exchange.retries.handle(.connectFailed(isRefused: true), RetryState.Facts())
+    client.pointee.exchange.notes.serverFailures = ServerFailures()
     noteRetry(client, pool: client.pointee.exchange.pool)
     timers.set(index, tick &+ Self.writerPause)
   }

@@ -16,6 +16,8 @@ struct Buffer {
   /// The first byte that waits.
   var bytes: UnsafeMutablePointer<UInt8> { base! + Int(start) }
   var text: Text { isEmpty ? .empty : Text(start: bytes, count: count) }
+  /// With the bytes before `start`, which wait no longer.
+  var written: Text { Text(start: base, count: Int(end)) }
   /// Where the next byte would go.
   var tail: UnsafeMutablePointer<UInt8> { base! + Int(end) }
   var capacity: Int { base == nil ? 0 : BufferPool.smallestByteCount &<< Int(sizeClass) }

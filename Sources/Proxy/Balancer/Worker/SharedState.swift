@@ -192,6 +192,8 @@ struct SharedState: @unchecked Sendable {
   let vault: TLSVault
   /// By worker; each is used by its worker alone.
   let compressors: [Compressor]
+  /// By worker.
+  let recorders: [RequestRecorder]
   let nameFailures = NameFailures()
   let unlistedSenders: UnlistedSenders = UnlistedSenders()
   let shortages: ShortageTracker = ShortageTracker()
@@ -203,6 +205,7 @@ struct SharedState: @unchecked Sendable {
     self.vault = vault
     self.threads = threads
     compressors = (0..<threads).map { _ in Compressor() }
+    recorders = (0..<threads).map { _ in RequestRecorder() }
     leaseEnds = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolQueues = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolHeads = .allocate(capacity: SnapshotMaker.poolCapacity * threads)

@@ -184,6 +184,8 @@ extension Worker {
         client.pointee.exchange.cookieServer = .unknown
       }
       if client.pointee.exchange.tried.count > 0 {
+        // They would no longer line up with the servers.
+        client.pointee.exchange.notes.serverFailures = ServerFailures()
         client.pointee.exchange.tried = client.pointee.exchange.tried.renumbered {
           slots.contains(ServerSlot($0)) ? -1 : $0
         }

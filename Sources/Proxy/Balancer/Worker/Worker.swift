@@ -133,6 +133,8 @@ struct Worker: ~Copyable {
   let openFiles = OpenFiles()
   var date = DateLine()
   var random: SeededRandom
+  var sampler: ClientSampler = ClientSampler(seed: .random(in: 0 ... .max))
+  let recorder: RequestRecorder
 
   /// As of the last batch of events.
   var now: Instant
@@ -176,6 +178,7 @@ struct Worker: ~Copyable {
     shared = seed.shared
     counters = seed.counters
     log = seed.log
+    recorder = seed.shared.recorders[seed.index]
     mailbox = seed.mailbox
     reports = seed.reports
     peers = seed.peers
@@ -276,6 +279,7 @@ struct Worker: ~Copyable {
       watchMemory()
       shedSlowBodies()
       openFiles.sweep()
+      sampler.beginPeriod()
     }
     if !broken.isEmpty { resetBroken() }
   }
