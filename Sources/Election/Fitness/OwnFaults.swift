@@ -23,6 +23,10 @@ package struct OwnFaults: Sendable {
   /// One bit cannot say how many items a member lacks, so the members that lack the fewest pass.
   package static func isFault(lacking count: Int, others: [Int]) -> Bool { count > others.min() ?? 0 }
 
+  package func hasLasted(_ name: String, for delay: TimeSpan, now: Instant) -> Bool {
+    since[name].map { now - $0 >= delay } == true
+  }
+
   package func lasting(_ delay: TimeSpan = usualDelay, now: Instant) -> Set<String> {
     Set(since.filter { now - $0.value >= delay }.keys)
   }

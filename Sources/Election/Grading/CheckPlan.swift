@@ -24,6 +24,7 @@ package struct CheckPlan: Sendable {
   /// By address: the ports that its VIP requires.
   let namedPorts: [IPAddress: Set<UInt16>]
   let hookedVIPs: Set<String>
+  let served: ServedPools
 
   package init(
     cluster: ElectorConfiguration, balancer: BalancerConfiguration? = nil, binds: [Endpoint]? = [],
@@ -32,6 +33,7 @@ package struct CheckPlan: Sendable {
   ) {
     (self.cluster, self.balancer, self.binds, self.services) = (cluster, balancer, binds, services)
     (self.paths, self.cloud, self.directBinds) = (paths, cloud, directBinds)
+    served = ServedPools(balancer, vips: cluster.vips, binds: Set(binds ?? []))
     let elected: [VIPConfiguration] = cluster.vips.filter { vip in !services.contains { $0.vip == vip.name } }
     let used: [String] = elected.map(\.interface)
     let probed: String? = used.first { $0 == cluster.interfaces.first } ?? used.first ?? cluster.interfaces.first

@@ -16,7 +16,8 @@ struct PoolGrader: Sendable {
   private var failingChecks: OwnFaults = OwnFaults()
   /// It keeps its value while no other member reports.
   private var liveElsewhere: Set<String> = []
-  private var live: Set<String> = []
+  /// Those of `liveElsewhere` that have no usable server here.
+  private var lostHere: Set<String> = []
   private var everLive: Set<String> = []
   /// The pools that have had a server since this node last found them down as a standby.
   private var proven: Set<String> = []
@@ -37,7 +38,8 @@ struct PoolGrader: Sendable {
     down.follow(failing: deadNames, passingElsewhere: others.isEmpty ? down.lasting(now: now) : reported, now: now)
     failingChecks.follow(failing: Set(unchecked), passingElsewhere: reported, now: now)
     if !others.isEmpty { liveElsewhere = reported }
-    live = Set(ServingState.live(among: pools))
+    let live: Set<String> = Set(ServingState.live(among: pools))
+    lostHere = liveElsewhere.subtracting(live)
     everLive = everLive.union(live).intersection(pools.map(\.name))
     proven = proven.subtracting(isStandby ? deadNames : []).union(live).intersection(everLive)
     if isAlone { aloneUntil = now + Self.checkLag }
@@ -48,24 +50,23 @@ struct PoolGrader: Sendable {
   }
 
   /// See `ServingState.gap`. `shared` has the pools whose servers are the same machines for every member.
-  func gap(shared: () -> Set<String>, now: Instant) -> String? {
-    down.lasting(.zero, now: now).subtracting(proven).sorted().first { shared().contains($0) }.map(Self.cause)
+  func gap(shared: Set<String>, now: Instant) -> String? {
+    down.lasting(.zero, now: now).subtracting(proven).intersection(shared).min().map(Self.cause)
   }
 
   func grade(
-    _ vip: VIPConfiguration, isHeld: Bool, _ plan: CheckPlan, shared: () -> Set<String>, now: Instant,
+    _ vip: VIPConfiguration, isHeld: Bool, _ plan: CheckPlan, now: Instant,
     into facts: inout CheckFacts
   ) {
     // Heartbeats arrive before the first report, and would bring this node a share that it cannot serve.
     // A holder that hears others waits for the report, because their servers may be down too.
     if vip.servers == .all, !neverReached.isEmpty, !isHeld || isAlone,
       plan.cluster.members.contains(where: { $0.role == .voter && $0.name != plan.node }),
-      let pool: String = neverReached.intersection(Self.pools(at: vip, plan)).min()
+      let pool: String = neverReached.intersection(plan.served.reached(at: vip)).min()
     {
       return facts.faults[.pools] = Self.cause(pool)
     }
-    var lacking: Set<String> = liveElsewhere.subtracting(live)
-    if !lacking.isEmpty { lacking = lacking.intersection(Self.pools(at: vip, plan)).intersection(shared()) }
+    let lacking: Set<String> = lostHere.intersection(plan.served.reached(at: vip)).intersection(plan.served.shared)
     guard !lacking.isEmpty else { return facts.good.formUnion(.pools) }
     // Failed requests eject servers only on the holder, and would do so on the next holder too.
     var faulty: Set<String> = down.lasting(now: now).subtracting(vip.servers == .all ? [] : proven)
@@ -77,13 +78,9 @@ struct PoolGrader: Sendable {
       // By then the other members have checked again, and would have found a fault of the servers too.
       // This node has checked again as well, and would have found their recovery.
       let delay: TimeSpan = max(Self.shortestDelay, max(pool.check.every * 2, pool.check.down) + pool.check.timeout)
-      if failingChecks.lasting(delay, now: now).contains(pool.name) { faulty.insert(pool.name) }
+      if failingChecks.hasLasted(pool.name, for: delay, now: now) { faulty.insert(pool.name) }
     }
     facts.faults[.pools] = faulty.intersection(lacking).min().map(Self.cause)
-  }
-
-  private static func pools(at vip: VIPConfiguration, _ plan: CheckPlan) -> [String] {
-    (plan.balancer?.listeners ?? []).filter { $0.receives(at: vip) }.flatMap(\.pools)
   }
 
   private static func cause(_ pool: String) -> String { "it cannot reach any server of pool \(pool)" }

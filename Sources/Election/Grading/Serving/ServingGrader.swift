@@ -27,7 +27,7 @@ struct ServingGrader: Sendable {
     var state: ServingState = ServingState(
       holdsVIP: plan.electedVIPs.contains { held.contains($0.name) }, binds: binds,
       pools: view.balancer?.servingPools ?? [])
-    state.gap = listenersGap(plan) ?? pools.gap(shared: { Self.sharedPools(plan) }, now: view.now)
+    state.gap = listenersGap(plan) ?? pools.gap(shared: plan.served.shared, now: view.now)
     if state.gap == nil, let partial: String = view.missingFiles.first?.cause {
       (state.gap, state.isGapPartial) = (partial, true)
     }
@@ -40,7 +40,7 @@ struct ServingGrader: Sendable {
     into facts: inout CheckFacts
   ) {
     let gap: String? = listenersGap(plan)
-    pools.grade(vip, isHeld: isHeld, plan, shared: { Self.sharedPools(plan) }, now: view.now, into: &facts)
+    pools.grade(vip, isHeld: isHeld, plan, now: view.now, into: &facts)
     if hasLasted { facts.faults[.listeners] = gap }
     // A deployment may replace a holder's files for a moment, so that gap has to last first.
     facts.faults[.files] = view.missingFiles.first { !($0.mayPass && isHeld && !hasLasted) }?.cause
@@ -48,25 +48,7 @@ struct ServingGrader: Sendable {
     if own?.gap == nil { facts.good.insert(.files) }
   }
 
-  /// Servers at a loopback address may run on the holder alone, unless all members serve.
-  private static func sharedPools(_ plan: CheckPlan) -> Set<String> {
-    let (binds, listeners): (Set<Endpoint>, [ListenerConfiguration]) = (
-      Set(plan.binds ?? []), plan.balancer?.listeners ?? []
-    )
-    let used = Set(listeners.filter { !binds.isDisjoint(with: $0.bind) }.flatMap(\.pools))
-    let remote = (plan.balancer?.pools ?? []).filter { !$0.servers.contains { $0.endpoint.address.isLoopback } }
-    let ofAll = listeners.filter { plan.cluster.vips.with(.all).contains(where: $0.receives) }
-    return used.union(plan.balancer?.directPools ?? []).intersection(remote.map(\.name)).union(ofAll.flatMap(\.pools))
-  }
-
   private func listenersGap(_ plan: CheckPlan) -> String? {
-    guard let binds: [Endpoint] = plan.binds else { return nil }
-    let listeners = (plan.balancer?.listeners ?? []).filter { $0.bind.contains(where: binds.contains) }
-    let unread = listeners.flatMap(\.routes).compactMap(\.auth?.passwords).first { !$0.isRead }
-    let list = plan.balancer?.addressLists.first { list in
-      !list.isUsable && listeners.contains { $0.addressFiles.contains(list.path) }
-    }
-    return expectedPorts.gap ?? unread.map { "it has not loaded the password file \($0.path)" }
-      ?? list.map { "it has not loaded the address list \($0.path)" }
+    plan.binds == nil ? nil : expectedPorts.gap ?? plan.served.fileGap
   }
 }
