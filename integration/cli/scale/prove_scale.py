@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """At ten times the usual size, each command and API route takes at most twelve times the CPU time and the memory.
 
-    prove_scale.py [--only REGEX] [--rounds 3]
+    prove_scale.py [--part limits|files|reads|orders|changes] [--only REGEX] [--rounds 3]
 
 A cluster of two runs once at each size. A case counts its command and all processes of both members, and its cheapest round counts.
+A slow case gets further rounds only while it misses.
 Input beyond a limit must be refused within a second of CPU time, in an address space of 1 GiB.
-Every command and route must be in scale_cases.py. --only selects cases by their printed names. Exits with 1 after any miss.
+Every command and route must be in scale_cases.py. --only selects cases by their printed names.
+The part `files` starts no cluster. Exits with 1 after any miss.
 """
 
 import argparse
@@ -36,6 +38,9 @@ FACTOR, LARGEST_RATIO = 10, 12
 REFUSAL_SECONDS, CAP = 1, 1 << 30
 # At the large size, a narrow command of HAProxy's socket may cost this share of all statistics.
 NARROW_SHARE = 0.05
+# A case that has run this long gets no further round, unless it misses.
+CASE_SECONDS = 1.5
+PARTS = ("limits", "files", "reads", "orders", "changes")
 # A child starts with the peak memory of its parent, so a small process starts the command.
 LAUNCHER = """import os, resource, sys
 resource.setrlimit(resource.RLIMIT_AS, (int(sys.argv[1]),) * 2)
@@ -47,6 +52,19 @@ print(f"\\n{os.waitstatus_to_exitcode(status)} {usage.ru_utime + usage.ru_stime}
 class Cost(NamedTuple):
     seconds: float = 0
     peak_bytes: int = 0
+
+
+class Case(NamedTuple):
+    name: str
+    part: str
+    measure: Callable[["Site", str], Cost]
+    text: str
+
+
+def part_of(command: str) -> str:
+    if command.startswith(("import", "check", "agent")):
+        return "files"
+    return "changes" if command.startswith(("EDIT", "config rollback")) else "orders"
 
 
 def run(host: Host, words: list[str], directory: str | Path, agent: Agent | None = None) -> tuple[int, str, Cost]:
@@ -99,7 +117,7 @@ class Site:
         with ThreadPoolExecutor(25) as senders:
             for status, body in senders.map(lambda order: self.request("POST", order[0], json.dumps(order[1])), orders):
                 assert status == 200, body
-        # `config diff` needs two configurations.
+        # `config diff` and `config rollback` need two configurations.
         self.command("EDIT reload --all")
 
     def is_ready(self) -> bool:
@@ -144,7 +162,7 @@ class Site:
             return Cost(sum(cost.seconds for cost in costs), max(cost.peak_bytes for cost in costs))
 
         # The members' memory would hide that of a command which needs none of them.
-        return work() if text.startswith(("import", "check", "agent")) else self.measure(work)
+        return work() if part_of(text) == "files" else self.measure(work)
 
     def read(self, path: str) -> Cost:
         def work() -> None:
@@ -178,11 +196,12 @@ class Site:
 
 
 @contextlib.contextmanager
-def running(factor: int) -> Iterator[Site]:
+def running(factor: int, needs_members: bool = True) -> Iterator[Site]:
     with Lan(nodes=2) as lan:
         site = Site(lan, factor)
         try:
-            site.start()
+            if needs_members:
+                site.start()
             yield site
         finally:
             for agent in site.agents:
@@ -208,49 +227,75 @@ def unlisted() -> list[str]:
         f"{name} is listed, but does not exist" for name in sorted(listed - existing)]
 
 
+def all_cases() -> list[Case]:
+    table = [Case(f"GET {path}", "reads", Site.read, path) for path in cases.READ_ROUTES]
+    table += [Case(f"socket: {line}", "reads", Site.ask_socket, line) for line in (cases.WHOLE_STATISTICS, *cases.NARROW_STATISTICS)]
+    lines = [line for lines in cases.COMMANDS.values() for line in lines]
+    return table + [Case("afloat " + line.removeprefix("EDIT "), part_of(line), Site.command, line) for line in lines]
+
+
+def ratios(usual: Cost, large: Cost) -> tuple[float, float]:
+    return large.seconds / usual.seconds, large.peak_bytes / usual.peak_bytes
+
+
 class Proof:
-    def __init__(self, only: str, rounds: int) -> None:
-        self.only, self.rounds = re.compile(only), rounds
+    def __init__(self, parts: list[str], only: str, rounds: int) -> None:
+        self.parts, self.only, self.rounds = parts, re.compile(only), rounds
         self.misses: list[str] = unlisted()
 
-    def attempt(self, name: str, case: Callable[[], Cost], rounds: int) -> Cost | None:
-        try:
-            costs = [case() for _ in range(rounds)]
-        except AssertionError as error:
-            self.misses.append(f"{name}: {error}")
-            return None
-        return Cost(min(cost.seconds for cost in costs), min(cost.peak_bytes for cost in costs))
+    def is_selected(self, part: str, name: str) -> bool:
+        return part in self.parts and bool(self.only.search(name))
+
+    def attempt(self, name: str, case: Callable[[], Cost], rounds: int, holds: Callable[[Cost], bool] = lambda _: True) -> Cost | None:
+        costs: list[Cost] = []
+        deadline = time.monotonic() + CASE_SECONDS
+        for _ in range(rounds):
+            try:
+                costs.append(case())
+            except (AssertionError, OSError, subprocess.TimeoutExpired) as error:
+                self.report(name, f"failed: {error}", holds=False)
+                return None
+            best = Cost(min(cost.seconds for cost in costs), min(cost.peak_bytes for cost in costs))
+            if time.monotonic() > deadline and holds(best):
+                break
+        return best
 
     def report(self, name: str, figures: str, holds: bool) -> None:
         print(f"{name:<50} {figures}{'' if holds else '  MISS'}", flush=True)
         if not holds:
             self.misses.append(f"{name}: {' '.join(figures.split())}")
 
-    def growth(self) -> None:
+    def measure(self, case: Case, site: Site, usual: Cost | None = None) -> Cost | None:
         # Short cases get more rounds, so that one of them falls between the members' periodic work.
-        table: list[tuple[str, Callable[[Site, str], Cost], str, int]] = [(f"GET {path}", Site.read, path, 3) for path in cases.READ_ROUTES]
-        table += [(f"socket: {line}", Site.ask_socket, line, 3) for line in (cases.WHOLE_STATISTICS, *cases.NARROW_STATISTICS)]
-        table += [("afloat " + line.removeprefix("EDIT "), Site.command, line, 1) for lines in cases.COMMANDS.values() for line in lines]
-        table = [row for row in table if self.only.search(row[0])]
+        rounds = self.rounds * (3 if case.part == "reads" else 1)
+        return self.attempt(case.name, functools.partial(case.measure, site, case.text), rounds,
+                            lambda cost: usual is None or max(ratios(usual, cost)) <= LARGEST_RATIO)
+
+    def growth(self, table: list[Case], needs_members: bool) -> dict[str, Cost]:
+        """Returns the costs at the large size."""
+        table = [case for case in table if self.is_selected(case.part, case.name)]
         refusals = {name: case for name, case in (("limit: body of a request", Site.refuse_body), ("limit: reload", Site.refuse_reload))
-                    if self.only.search(name)}
+                    if needs_members and self.is_selected("limits", name)}
         if not table and not refusals:
-            return
-        with running(1) as site:
-            usual = [self.attempt(name, functools.partial(case, site, text), self.rounds * times) for name, case, text, times in table]
+            return {}
+        with running(1, needs_members) as site:
+            usual = [self.measure(case, site) for case in table]
             for name, refusal in refusals.items():
                 self.judge_refusal(name, functools.partial(refusal, site))
         if not table:
-            return
+            return {}
         large: dict[str, Cost] = {}
-        with running(FACTOR) as site:
-            for (name, case, text, times), small in zip(table, usual, strict=True):
-                if small and (cost := self.attempt(name, functools.partial(case, site, text), self.rounds * times)):
-                    large[text] = cost
-                    slower, larger = cost.seconds / small.seconds, cost.peak_bytes / small.peak_bytes
-                    self.report(name, f"{small.seconds * 1000:8.1f} → {cost.seconds * 1000:8.1f} ms ×{slower:<5.1f}"
+        with running(FACTOR, needs_members) as site:
+            for case, small in zip(table, usual, strict=True):
+                if small and (cost := self.measure(case, site, small)):
+                    large[case.text] = cost
+                    slower, larger = ratios(small, cost)
+                    self.report(case.name, f"{small.seconds * 1000:8.1f} → {cost.seconds * 1000:8.1f} ms ×{slower:<5.1f}"
                                 f"{small.peak_bytes >> 20:5} → {cost.peak_bytes >> 20:4} MiB ×{larger:.1f}",
                                 max(slower, larger) <= LARGEST_RATIO)
+        return large
+
+    def judge_narrow_commands(self, large: dict[str, Cost]) -> None:
         for line in cases.NARROW_STATISTICS:
             if line in large and cases.WHOLE_STATISTICS in large:
                 share = large[line].seconds / large[cases.WHOLE_STATISTICS].seconds
@@ -273,20 +318,24 @@ class Proof:
 
         with Lan(nodes=1) as lan:
             for name, (files, refusal) in inputs.excesses().items():
-                if self.only.search(f"limit: {name}"):
+                if self.is_selected("limits", f"limit: {name}"):
                     self.judge_refusal(f"limit: {name}", functools.partial(refuse, lan.nodes[0], files, refusal))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--part", action="append", choices=PARTS, help="may be repeated; without it, all parts run")
     parser.add_argument("--only", default="")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     become_root()
     sweep()
-    proof = Proof(options.only, options.rounds)
+    started, table = time.monotonic(), all_cases()
+    proof = Proof(options.part or list(PARTS), options.only, options.rounds)
     proof.limits()
-    proof.growth()
+    proof.growth([case for case in table if case.part == "files"], needs_members=False)
+    proof.judge_narrow_commands(proof.growth([case for case in table if case.part != "files"], needs_members=True))
+    print(f"finished in {time.monotonic() - started:.0f} s")
     for miss in proof.misses:
         print("miss:", miss)
     return 1 if proof.misses else 0
