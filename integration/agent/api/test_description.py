@@ -35,6 +35,16 @@ def test_only_the_holder_confirms_without_a_token(cluster):
     assert sorted(over_tls(agent).using(None).ask("/v1/leader/web").status for agent in cluster.agents) == [200, 503, 503]
 
 
+def test_failed_requests_and_clients_are_described(cluster):
+    api = over_tls(cluster["n2"])
+    with cluster.lan.client.connect(cluster.lan.nodes[0].address, 80, timeout=30) as connection:
+        connection.sendall(b"TRACE / HTTP/1.1\r\nHost: test\r\nMax-Forwards: 0\r\n\r\n")
+        request = re.search(r"(?i)x-request-id: (\w+)", connection.recv(4096).decode())[1]
+    assert [(one["node"], one["status"]) for one in api.ok(f"/v1/errors?id={request}")["errors"]] == [("n1", 501)]
+    assert cluster.lan.client.address in [one["client"] for one in api.ok("/v1/clients")["clients"]]
+    assert api.ask("/v1/errors?limit=101").status == 400
+
+
 def test_without_sites_there_is_no_dns(cluster):
     api = over_tls(cluster["n1"])
     answer = api.ask("/v1/dns")

@@ -63,3 +63,18 @@ struct Adjustments: Equatable {
     }
   }
 }
+
+extension Housekeeper {
+  /// What operators changed of the configuration is a new one for the workers.
+  @discardableResult
+  mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) -> Bool {
+    do throws(BalancerFault) {
+      note(try plane.adjust(registry: &registry, now: now, change), now)
+      nextStatus = now
+      return true
+    } catch {
+      report(.failed("cannot apply the operators' overrides: \(error)"))
+      return false
+    }
+  }
+}

@@ -253,19 +253,6 @@ struct Housekeeper: ~Copyable {
     }
   }
 
-  /// What operators changed of the configuration is a new one for the workers.
-  @discardableResult
-  mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) -> Bool {
-    do throws(BalancerFault) {
-      note(try plane.adjust(registry: &registry, now: now, change), now)
-      nextStatus = now
-      return true
-    } catch {
-      report(.failed("cannot apply the operators' overrides: \(error)"))
-      return false
-    }
-  }
-
   private mutating func reconfigure(
     _ configuration: BalancerConfiguration, _ revision: UInt64, _ opened: [Endpoint], _ sockets: [Int32],
     _ now: Instant
