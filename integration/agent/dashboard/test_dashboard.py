@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from lab import Backend, Cluster, Lan, Traffic, dashboard, wait_until
+from lab import Backend, Cluster, Lan, Traffic, dashboard, local_api, wait_until
 from lab.agent import keygen
 from lab.zone import ask, succeeded, wait_for_words
 from support.browser import DOWN, ENTER, ESCAPE, LAPTOP, PHONE
@@ -30,10 +30,14 @@ def site():
         program.chmod(0o755)
         hooks = ", ".join(f"{hook}: {program}" for hook in ("check", "promote", "demote"))
         backends = [Backend(host).start() for host in lan.backends]
+        broken = Backend(lan.backends[0], name="broken", port=8081).start()
+        broken.fall_ill()
         cluster = Cluster(
             lan, backends, heartbeat="100ms", vip_options={"prefer": "[n2, n3, n1]"}, cluster={"paths": "report"},
-            listener='{bind: ["*:80"], pool: app}', listeners=['  shop: {bind: ["*:81"], pool: shop}'],
+            listener='{bind: ["*:80"], pool: app}',
+            listeners=['  shop: {bind: ["*:81"], pool: shop}', '  till: {bind: ["*:82"], pool: till}'],
             pools=[f"  shop: {{servers: {{b2: {backends[1].address}}}, check: tcp}}",
+                   f"  till: {{servers: {{broken: {broken.address}}}, check: tcp}}",
                    f"  store: {{balance: one, servers: {{first: {backends[0].address}}}, check: none}}"],
             extra=[dashboard.section(), "services:", f"  queue: {{run: {{{hooks}, demote_timeout: 1s}}, ports: [5672], lease: 1s}}"])
         cluster.token = dashboard.write_token(cluster.agents)
@@ -62,8 +66,12 @@ def begin(page, title):
     page.press(ENTER)
 
 
-def confirm(page, verb, outcome):
-    page.wait_for("dialog", "Preflight passed")
+def requests_by_step(agent):
+    return {point["time"]: point["requests"] for point in local_api.get(agent.socket, "traffic", timeout=10)["points"] if point["requests"]}
+
+
+def confirm(page, verb, outcome, ready="Preflight passed"):
+    page.wait_for("dialog", ready)
     begin(page, verb)
     page.wait_for("dialog", outcome)
     page.press(ESCAPE)
@@ -147,6 +155,56 @@ def test_a_hostile_reason_stays_text_and_a_second_drain_is_refused(site, page):
     page.press(ESCAPE)
     page.click('[aria-label="Undrain n2"]')
     confirm(page, "Undrain", "no longer drained")
+
+
+def test_the_plots_cover_other_members_and_mark_their_events(site, page):
+    wait_until(lambda: requests_by_step(site["n1"]), 40, "n2's requests on n1", every=0.5)
+    page.wait_for("#plot-latency figcaption", " ms")
+    assert float(page.text("#plot-requests figcaption").split()[1].removesuffix("/s")) > 0
+    assert page.text("#plot-refusals figcaption") == "Refusals 0/s" and "lack" not in page.text("#traffic")
+    assert page.value("document.querySelectorAll('#plot-errors line').length") > 0
+    page.type_into(".marks button", ENTER)
+    assert page.value("document.querySelectorAll('.plot rect').length") == 4
+
+
+def test_a_failed_request_stays_text_and_its_client_is_blocked_and_freed(site, page):
+    client, path = site.lan.client, "/<img/src=x>"
+
+    def status(port=81):
+        options = ("-s", "-o", "/dev/null", "-m", "3", "-w", "%{http_code}", "--path-as-is")
+        return client.run("curl", *options, f"http://{site.vip}:{port}{path}?key=marker-secret", check=False).stdout
+
+    assert status(82) == "500"
+    page.wait_for("#errors", path)
+    assert page.value("document.querySelector('main img')") is None and "marker-secret" not in page.text("main")
+    page.wait_for("#clients", client.address)
+    page.type_into(f'[aria-label="Block {client.address}"]', ENTER)
+    page.press(site.token + ENTER)
+    confirm(page, "Block", "is blocked", ready="Nothing has changed")
+    try:
+        page.wait_for("#blocks", client.address)
+        wait_until(lambda: status() == "000", 20, "the block")
+        page.inspect("blocked-phone", PHONE)
+        page.type_into(f'[aria-label="Unblock {client.address}"]', ENTER)
+        confirm(page, "Unblock", "is lifted", ready="Nothing has changed")
+        wait_until(lambda: status() == "200" and not page.text("#blocks"), 20, "the end of the block", every=0.5)
+    finally:
+        site["n1"].afloat("unblock", client.address)
+
+
+@pytest.mark.slow
+def test_the_hour_outlives_a_member_and_a_restart(site, page):
+    holder = site["n1"].holder()
+    before = wait_until(lambda: dict(list(requests_by_step(site["n1"]).items())[:-1]), 60, "two steps with traffic", every=1)
+    site[holder].stop()
+    try:
+        page.wait_for("#traffic", f"lack the present traffic of {holder}")
+        assert before.items() <= requests_by_step(site["n1"]).items()
+        page.inspect("failover")
+    finally:
+        site[holder].start()
+    wait_until(lambda: before.items() <= requests_by_step(site[holder]).items(), 40, "the hour on the restarted member", every=0.5)
+    page.wait_for("h1", "OK")
 
 
 @pytest.mark.slow

@@ -63,3 +63,30 @@ export function pauseOrResume({ name, paused }) {
     outcome: () => `${name} is ${paused ? "resumed" : "paused"}.`,
   };
 }
+
+/** Without `network`, the operator types it. The route has no preflight, so `steps` describes the command. */
+export function block(network) {
+  const options = [[3600, "1 hour"], [600, "10 minutes"], [86_400, "1 day"], [604_800, "7 days"]];
+  const duration = { name: "seconds", label: "For", options, isNumber: true };
+  return {
+    verb: "Block",
+    title: `Block ${network ?? "a client"}`,
+    fields: network ? [duration] : [{ name: "network", label: "Address or network", required: true }, duration],
+    steps: ["all members refuse this client, and end its connections"],
+    path: "v1/block",
+    body: { network },
+    outcome: (answer) => `${answer.network} is blocked until ${answer.until.slice(0, 19).replace("T", " ")} UTC.`,
+  };
+}
+
+export function unblock(network) {
+  return {
+    verb: "Unblock",
+    title: `Unblock ${network}`,
+    fields: [],
+    steps: ["all members lift this block"],
+    path: "v1/unblock",
+    body: { network },
+    outcome: () => `The block of ${network} is lifted.`,
+  };
+}

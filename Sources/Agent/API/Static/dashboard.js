@@ -7,7 +7,9 @@ import { h, render } from "./dom.js";
 import { Feed } from "./feed.js";
 import { linksView } from "./links.js";
 import { mark, note, tokenForm } from "./parts.js";
+import { plotsView } from "./plots.js";
 import { listenersView, poolsView } from "./pools.js";
+import { blocksView, clientsView, errorsView } from "./requests.js";
 import { namesView, sitesView } from "./sites.js";
 import { timelineView } from "./timeline.js";
 import { judge, verdictView } from "./verdict.js";
@@ -15,8 +17,8 @@ import { timeOfDay } from "./words.js";
 
 const THEMES = ["auto", "dark", "light"];
 const COLUMNS = [
-  [sitesView, namesView, vipsView, checksView, servicesView, maintenanceView, membersView, zoneView, poolsView],
-  [linksView, timelineView, listenersView],
+  [sitesView, namesView, vipsView, checksView, servicesView, maintenanceView, membersView, zoneView, errorsView, poolsView],
+  [clientsView, blocksView, linksView, timelineView, listenersView],
 ];
 
 const theme = remembered("localStorage", "afloat-theme");
@@ -60,7 +62,7 @@ function headerView({ status, phase, now }) {
 function pageView(verdict) {
   if (feed.phase === "locked") return h("section.card", { id: "entry" }, h("h1", "Sign in"), tokenForm(page, () => feed.run()));
   const column = (views) => h("div.column", views.map((view) => view(page, feed.status)));
-  return [verdictView(page, verdict), feed.status && h("div.columns", COLUMNS.map(column))];
+  return [verdictView(page, verdict), feed.status && [plotsView(page, feed.status), h("div.columns", COLUMNS.map(column))]];
 }
 
 function draw() {

@@ -1,4 +1,5 @@
 // The way of one order: token, preflight, confirmation, outcome. Only the choice that passed its preflight can be confirmed.
+// An order whose route has no preflight shows its own `steps` instead.
 
 import { post, token } from "./client.js";
 import { h, render } from "./dom.js";
@@ -11,6 +12,7 @@ const PHASES = {
   incomplete: ["idle", "Fill in the fields"],
   checking: ["idle", "Checking…"],
   checked: ["good", "Preflight passed. Nothing has changed yet."],
+  described: ["idle", "Nothing has changed yet."],
   sending: ["idle", "Waiting for the response…"],
   done: ["good", "Done"],
   refused: ["bad", "Refused"],
@@ -20,8 +22,9 @@ const PHASES = {
 
 const element = document.getElementById("dialog");
 
-function cautions({ warning, warnings = [], down = [], unwritten = [], pending = [] }) {
-  return [warning, ...warnings, ...down, ...unwritten, pending.length && `not confirmed by ${shortList(pending)}`].filter(Boolean);
+function cautions({ warning, warnings = [], down = [], unwritten = [], failed = [], pending = [] }) {
+  const unconfirmed = pending.length && `not confirmed by ${shortList(pending)}`;
+  return [warning, ...warnings, ...down, ...unwritten, ...failed, unconfirmed].filter(Boolean);
 }
 
 export class OrderDialog {
@@ -61,12 +64,13 @@ export class OrderDialog {
   }
 
   #post({ check }) {
-    return post(this.#action.path, { ...this.#action.body, ...this.#values, check });
+    return post(this.#action.path, { ...this.#action.body, ...this.#values, ...!this.#action.steps && { check } });
   }
 
   async #check(delay) {
     if (!token.get()) return this.#enter("token");
     if (this.#action.fields.some((field) => field.required && !this.#values[field.name])) return this.#enter("incomplete");
+    if (this.#action.steps) return this.#enter("described", this.#action.steps);
     // A later choice replaces the state, and makes this preflight worthless.
     const state = this.#enter("checking");
     await new Promise((resolve) => setTimeout(resolve, delay));
@@ -96,9 +100,9 @@ export class OrderDialog {
     this.#enter(phase, [error.status && error.message, override].filter(Boolean));
   }
 
-  #field({ name, label, options, required, isRemark }, disabled) {
+  #field({ name, label, options, required, isRemark, isNumber }, disabled) {
     const oninput = (event) => {
-      this.#values[name] = event.target.value.trim();
+      this.#values[name] = isNumber ? Number(event.target.value) : event.target.value.trim();
       if (!isRemark || this.#state.phase === "refused") this.#check(TYPING_PAUSE_MS);
     };
     const chosen = this.#values[name];
@@ -111,7 +115,7 @@ export class OrderDialog {
   #form(close, isSent) {
     const { phase, lines, warnings } = this.#state;
     const isLive = this.#page.feed.phase === "live";
-    const confirm = { disabled: phase !== "checked" || !isLive, onclick: () => this.#send() };
+    const confirm = { disabled: !["checked", "described"].includes(phase) || !isLive, onclick: () => this.#send() };
     return h("div.form",
       this.#action.fields.map((field) => this.#field(field, isSent)),
       h("div.outcome", { role: "status" },

@@ -1,7 +1,7 @@
 // Views describe elements as plain values, and `render` changes only the differences, so focus and selection survive updates.
 // Strings always become text nodes or attribute values. Nothing in the page parses markup.
 
-const SVG_TAGS = new Set(["svg", "polyline", "rect"]);
+const SVG_TAGS = new Set(["svg", "line", "path", "polyline", "rect", "title"]);
 // Longer texts are cut.
 const LONGEST_TEXT = 1000;
 // Control characters and changes of direction could disguise a text.

@@ -7,9 +7,37 @@ import { Traffic } from "./traffic.js";
 const MOST_EVENTS = 1000;
 const RETRY_MS = 2000;
 const ACTIVITY_MS = 2000;
+// The plots and lists are read with the first poll of activity after this time.
+const LISTS_MS = 3000;
 export const SERVERS_PER_PAGE = 10;
 
 const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
+
+/** The latest response of a route that is read again and again. */
+class Polled {
+  value = null;
+  hasFailed = false;
+  #path;
+  #changed;
+  #dueAt = 0;
+
+  constructor(path, changed) {
+    this.#path = path;
+    this.#changed = changed;
+  }
+
+  /** Does nothing before `LISTS_MS` has passed, or while a request is under way. */
+  async refresh() {
+    const now = performance.now();
+    if (now < this.#dueAt) return;
+    this.#dueAt = Infinity;
+    const value = await get(this.#path).catch(() => null);
+    this.#dueAt = now + LISTS_MS;
+    this.hasFailed = !value;
+    this.value = value ?? this.value;
+    this.#changed();
+  }
+}
 
 /** The page of GET /v1/zone that the reader has chosen. */
 class ServerPages {
@@ -60,6 +88,10 @@ export class Feed {
   heardAt = 0;
   traffic = new Traffic();
   servers = new ServerPages(() => this.#changed());
+  history = new Polled("v1/traffic", () => this.#changed());
+  errors = new Polled("v1/errors?limit=50", () => this.#changed());
+  clients = new Polled("v1/clients?limit=20", () => this.#changed());
+  blocks = new Polled("v1/blocks?limit=200", () => this.#changed());
   #events = new Map();
   #clockAhead = 0;
   #isPolling = false;
@@ -126,6 +158,7 @@ export class Feed {
     if (this.phase !== "live" || this.#isPolling || document.hidden) return;
     this.#isPolling = true;
     if (this.status.zone) this.servers.refresh();
+    if (this.status.listeners.length > 0) for (const one of [this.history, this.errors, this.clients, this.blocks]) one.refresh();
     try {
       const activity = await get("v1/activity");
       this.#clockAhead = Date.parse(activity.time) - Date.now();

@@ -22,18 +22,20 @@ const KIND_WORDS = {
   process_ended: "process exited",
 };
 
-function tone(kind) {
+export function eventTone(kind) {
   if (/(dead|down|failed|silent|refused|differs|fault|two_holders|process_ended|path_lost|core_lost|site_lost)$/.test(kind)) return "bad";
   if (/(gained|alive|up|back|leading|mended|one_holder|dns_updated)$/.test(kind)) return "good";
   return kind === "warning" ? "warn" : "idle";
 }
 
-function title({ kind, node, subject }) {
+export function eventTitle({ kind, node, subject }) {
   switch (kind) {
     case "vip_gained": return `${node} took ${subject}`;
     case "vip_lost": return `${node} gave up ${subject}`;
     case "vip_moved": return `${subject} moved`;
     case "service_leading": return `${node} leads ${subject}`;
+    case "client_blocked": return `${subject} was blocked`;
+    case "client_unblocked": return `${subject} was unblocked`;
     case "site_lost": return `${subject} is unreachable`;
     case "site_address": return `${subject} has a new address`;
     case "site_back": return `${subject} is reachable again`;
@@ -77,14 +79,14 @@ function runView(page, [event, ...others]) {
     h("time.note", { datetime: event.time, title: event.time },
       event.time.slice(11, 23), h("div", `${span(page.feed.now - event.moment)} ago`)),
     h("div.event",
-      mark(tone(event.kind), title(event)),
-      note(event.cause, event.node !== page.feed.status.node && title(event).split(" ")[0] !== event.node && ` (on ${event.node})`),
+      mark(eventTone(event.kind), eventTitle(event)),
+      note(event.cause, event.node !== page.feed.status.node && eventTitle(event).split(" ")[0] !== event.node && ` (on ${event.node})`),
       stepsView(event.steps_ms),
       others.length > 0 && h("button.more", { onclick: unfold }, `and ${plural(others.length, "similar event")}`)));
 }
 
 export function timelineView(page) {
-  const events = matching(page, SEARCH, page.feed.events, (one) => `${one.kind} ${one.node} ${title(one)} ${one.cause}`);
+  const events = matching(page, SEARCH, page.feed.events, (one) => `${one.kind} ${one.node} ${eventTitle(one)} ${one.cause}`);
   const [shown, more] = firstOf(page, "events", page.choice(SEARCH) ? events.map((one) => [one]) : runs(events), FIRST_EVENTS);
   return card("timeline", "Timeline", searchField(page, SEARCH),
     shown.length ? h("ol", shown.map((run) => runView(page, run))) : h("p", "No event matches."), more);
