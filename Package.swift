@@ -425,6 +425,18 @@ let targets: [[Target]] = [
       tests("AdoptionFeatureTests", ["APIModel", "AdoptionFeature", "Control", "Primitives"]),
     ]),
   layer(
+    "Features/Blocks",
+    [
+      module("Blocks", ["Primitives"], optimized: .always),
+      module(
+        "BlocksFeature",
+        [
+          "APIModel", "AgentKit", "Blocks", "Control", "Kernel", "Primitives", "Settings",
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ], optimized: .never),
+      tests("BlocksTests", ["Blocks", "Primitives"]),
+    ]),
+  layer(
     "Features/HAProxy",
     [
       module("RuntimeAPI"),
@@ -506,6 +518,7 @@ let targets: [[Target]] = [
           "BGPFeature",
           "DirectFeature",
           "HAProxyFeature",
+          "BlocksFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ] + indirectProducts),
       // Folding identical functions makes these smaller. It would confuse comparisons of key paths, and these two have none.

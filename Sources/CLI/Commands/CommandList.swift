@@ -47,12 +47,15 @@ package enum CommandList {
         Entry(AlertsCommand.self, "list receivers and open problems, or send a test"),
         Entry(DNSCommand.self, "show or move the DNS names of sites"),
         Entry(CacheCommand.self, "show or purge the last good copies of pages"),
+        Entry(BlocksCommand.self, "list the blocked clients"),
       ]),
     Group(
       title: "Maintain",
       entries: [
         Entry(ServerCommand.self, "drain a server of a pool, or change its weight"),
         Entry(SwitchCommand.self, "send a route's traffic to another pool"),
+        Entry(BlockCommand.self, "block a client on all members for a while"),
+        Entry(UnblockCommand.self, "lift a block"),
         Entry(RollingCommand.self, "restart or reboot one node after another"),
         Entry(DrillCommand.self, "prove that every standby can serve"),
         Entry(PauseCommand.self, "pause failover for a service"),

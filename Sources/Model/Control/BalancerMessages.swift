@@ -177,6 +177,8 @@ package enum BalancerCommand: Codable, Sendable {
   case memberLost(NodeName)
   /// The whole list of routes that go elsewhere; replaces the one before.
   case switches([RouteSwitch])
+  /// Answered by `blocksTaken`, unless the token is 0. The first one comes before `start`.
+  case blocks(BlockChange, token: UInt64)
   /// These addresses are about to leave the node: close gently what is connected to them (first `Connection: close`, then
   /// new SYNs dropped while requests in flight finish). Answered by `quietened` at the latest after `deadline`.
   case quieten(token: UInt64, addresses: [IPAddress], deadline: TimeSpan)
@@ -315,6 +317,8 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   /// By pool with `balance: one`: the name of its writer.
   package var writers: [String: String] = [:]
   package var shortages: [Shortage] = []
+  /// By listener: the connections and requests that blocks have refused or ended, if there are any.
+  package var blocked: [String: UInt64] = [:]
   /// Only one status has each sample.
   package var traffic: TrafficSample?
 
@@ -348,6 +352,8 @@ package enum BalancerReport: Codable, Sendable {
   case illegalEvent(String)
   /// The answer to each `BalancerCommand.names`.
   case namesTaken
+  /// No worker serves a client of the blocks up to this token.
+  case blocksTaken(token: UInt64)
   /// No worker has a connection to a former writer.
   case writersTaken(serial: UInt64)
   case figures(BalancerFigures, token: UInt64)

@@ -5,6 +5,7 @@ internal import AgentKit
 internal import AlertsFeature
 internal import ApplyFeature
 internal import BGPFeature
+internal import BlocksFeature
 internal import CertificatesFeature
 internal import CloudFeature
 internal import DirectFeature
@@ -26,5 +27,6 @@ let features: [any Feature.Type] = [
   ApplyFeature.self,
   ZoneFeature.self,
   HAProxyFeature.self,
+  BlocksFeature.self,
   AdoptionFeature.self,
 ]

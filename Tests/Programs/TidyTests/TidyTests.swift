@@ -102,6 +102,8 @@ import Testing
       "Apply", "Drains", "Intents", "Cryptography", "Neighbours", "TLS", "DebianPostgreSQL",
     ]),
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
+    "Blocks": ["Primitives"],
+    "BlocksFeature": agentKit.union(["Blocks"]),
     "RuntimeAPI": [],
     "HAProxyFeature": agentKit.union(["RuntimeAPI"]),
     "BGPFeature": agentKit.union(["BGP"]),
@@ -120,7 +122,7 @@ import Testing
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
       "AlertsFeature", "AdoptionFeature", "ApplyFeature", "CloudFeature", "BGPFeature", "SteeringFeature",
-      "DirectFeature", "HAProxyFeature",
+      "DirectFeature", "HAProxyFeature", "BlocksFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
@@ -131,7 +133,7 @@ import Testing
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Drains", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
     "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Findings", "Grading", "Handshakes", "Cache",
-    "RuntimeAPI", "Reporting",
+    "RuntimeAPI", "Reporting", "Blocks",
     "Succession",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.

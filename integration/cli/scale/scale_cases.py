@@ -63,6 +63,8 @@ EXCUSED: dict[str, list[str]] = {
     "it concerns the sites and their names, of which none grows here": ["dns show", "dns move", "GET /v1/dns", "POST /v1/dns/move"],
     "it concerns one URL, or a cache of a fixed size": [
         "cache show", "cache purge", "GET /v1/cache", "POST /v1/cache/fetch", "POST /v1/cache/purge"],
+    "it concerns the blocks, which have a limit of their own": [
+        "block", "unblock", "blocks", "GET /v1/blocks", "POST /v1/block", "POST /v1/unblock"],
     "it concerns the voters; any change of the file is an `apply`": [
         "members remove", "recover", "key rotate", "POST /v1/members/invite", "POST /v1/members/remove", "POST /v1/key/rotate"],
     "it concerns joined servers, whose scale is the subject of bench_zone.py": [

@@ -17,6 +17,7 @@ package final class Supervisor: ChildControls {
   enum Command: Sendable {
     case orders([ServerOrder])
     case switches([RouteSwitch])
+    case blocks(BlockChange, CheckedContinuation<Void, any Error>)
     case writers([WriterOrder], serial: UInt64)
     case draining(Bool, DrainReason)
     case intentsDigest(UInt64)
@@ -160,6 +161,9 @@ package final class Supervisor: ChildControls {
   package func changes() -> AsyncStream<Void> { board.changes() }
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
+  package func changeBlocks(_ change: BlockChange, reply: CheckedContinuation<Void, any Error>) {
+    post(.blocks(change, reply))
+  }
   package func setWriters(_ orders: [WriterOrder], serial: UInt64) { post(.writers(orders, serial: serial)) }
   package func setDraining(_ draining: Bool, for reason: DrainReason) { post(.draining(draining, reason)) }
   package func deferDrain(of vips: [VIPConfiguration]) {
@@ -244,5 +248,22 @@ package final class Supervisor: ChildControls {
 
   package func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
     try await withCheckedThrowingContinuation { continuation in post(.move(request, continuation)) }
+  }
+}
+
+extension Supervisor.Command {
+  /// Releases the caller that waits for this command.
+  func refuseAfterStop() {
+    switch self {
+    case .move(let request, let reply):
+      PendingMove(request: request, reply: reply).refuse("the agent is stopping", kind: .unavailable)
+    case .reload(_, _, let reply), .servers(_, let reply):
+      reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+    case .figures(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+    case .recent(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+    case .blocks(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+    case .cache(_, let reply): reply?.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+    default: break
+    }
   }
 }

@@ -69,8 +69,9 @@ struct BalancerQuestions {
   /// A page is fetched on up to four listeners, for 10 s each.
   var cache: PendingReplies<CacheResult> = PendingReplies(of: "cache results", timeout: .seconds(45))
   var recent: PendingReplies<RecentRequests> = PendingReplies(of: "recent requests", timeout: .milliseconds(1_500))
+  var blocks: PendingReplies<Void> = PendingReplies(of: "confirmation of blocks", timeout: .seconds(3))
 
-  var nextDeadline: Instant { min(figures.nextDeadline, cache.nextDeadline, recent.nextDeadline) }
+  var nextDeadline: Instant { min(figures.nextDeadline, cache.nextDeadline, recent.nextDeadline, blocks.nextDeadline) }
 
   /// `isPlanned` is false on a node without a balancer.
   mutating func ask(
@@ -99,15 +100,24 @@ struct BalancerQuestions {
     return cache.add(reply, isServing: isServing).map { .cache(request, token: $0) }
   }
 
+  /// The change goes out even if the caller cannot wait for it. Without a balancer it is in effect, since the next one starts with it.
+  mutating func ask(_ change: BlockChange, _ reply: PendingReplies<Void>.Reply, isRunning: Bool) -> BalancerCommand? {
+    if isRunning { return .blocks(change, token: blocks.add(reply, isServing: true) ?? 0) }
+    reply.resume()
+    return nil
+  }
+
   mutating func expire(_ now: Instant) {
     figures.expire(now)
     cache.expire(now)
+    blocks.expire(now)
     recent.expire(now)
   }
 
   mutating func refuseAll(_ why: String) {
     figures.refuseAll(why)
     cache.refuseAll(why)
+    blocks.refuseAll(why)
     recent.refuseAll(why)
   }
 }

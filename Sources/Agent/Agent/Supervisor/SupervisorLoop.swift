@@ -130,18 +130,7 @@ final class SupervisorLoop {
     moves.refuseAll("the agent is stopping")
     if let reload { refuse(reload, "the agent is stopping", kind: .unavailable) }
     questions.refuseAll("the agent is stopping")
-    for command in supervisor.takeCommands() {
-      switch command {
-      case .move(let request, let reply):
-        PendingMove(request: request, reply: reply).refuse("the agent is stopping", kind: .unavailable)
-      case .reload(_, _, let reply), .servers(_, let reply):
-        reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
-      case .figures(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
-      case .recent(_, let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
-      case .cache(_, let reply): reply?.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
-      default: break
-      }
-    }
+    for command in supervisor.takeCommands() { command.refuseAfterStop() }
   }
 
   private func handle(_ token: Token?) {
@@ -202,6 +191,8 @@ final class SupervisorLoop {
       questions.ask(query, reply, isPlanned: plan.balancer != nil, isServing: balancer.isReady).map { tellBalancer($0) }
     case .cache(let request, let reply):
       questions.ask(request, reply, isRunning: balancer.isRunning, isServing: balancer.isReady).map { tellBalancer($0) }
+    case .blocks(let change, let reply):
+      questions.ask(change, reply, isRunning: balancer.isRunning).map { tellBalancer($0) }
     case .accessLog(let opened):
       accessLog = opened
       handAccessLog()

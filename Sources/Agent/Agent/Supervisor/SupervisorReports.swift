@@ -31,6 +31,8 @@ extension SupervisorLoop {
       var before = tls.map(BalancerCommand.tls)
       if !orders.isEmpty { before.append(.orders(orders)) }
       if !switches.isEmpty { before.append(.switches(switches)) }
+      let blocks = Privileges.atNormalPriority { listeners.first(offering: (any BlockListing).self)?.allBlocks }
+      if let blocks { before.append(.blocks(blocks, token: 0)) }
       // Waiting clients need the leases at once. Answers wait for the new balancer's own checks.
       for name in nameOrders.indices { (nameOrders[name].answer, nameOrders[name].provenAt) = (.waiting, nil) }
       if !nameOrders.isEmpty, configuration.dns != nil { before.append(.names(nameOrders)) }
@@ -122,6 +124,7 @@ extension SupervisorLoop {
     case .pagesDeleted(let ids): notify(.pagesDeleted(ids))
     case .figures(let answer, let token): questions.figures.answer(token, with: answer)
     case .recent(let recent, let token): questions.recent.answer(token, with: recent)
+    case .blocksTaken(let token): questions.blocks.answer(token, with: ())
     case .cache(let result, let token): questions.cache.answer(token, with: result)
     case .quietened(let token):
       if let vip = handovers.quietened(token) { tellElector(.handoverReady(vip: vip)) }

@@ -53,6 +53,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func setOrders(_ orders: [ServerOrder])
   /// The whole list of routes that operators sent elsewhere. Kept over restarts of the balancer.
   func setSwitches(_ switches: [RouteSwitch])
+  /// Resumes `reply` once the change is in effect, or with a `Refusal`. A later balancer starts with `BlockListing.allBlocks`.
+  func changeBlocks(_ change: BlockChange, reply: CheckedContinuation<Void, any Error>)
   /// See `BalancerCommand.writers`. The caller repeats it, so a new or busy balancer may miss one.
   func setWriters(_ orders: [WriterOrder], serial: UInt64)
   /// While any reason holds, this node gives its VIPs away and takes none. Kept over restarts of the elector.
@@ -90,6 +92,7 @@ package protocol NodeControls: AnyObject, Sendable {
 extension NodeControls {
   package func figures() async throws -> BalancerFigures { try await figures(of: nil) }
   package func deferDrain(of vips: [VIPConfiguration]) {}
+  package func changeBlocks(_ change: BlockChange, reply: CheckedContinuation<Void, any Error>) { reply.resume() }
   package func setWriters(_ orders: [WriterOrder], serial: UInt64) {}
   package func extendStop(by time: TimeSpan) {}
   package func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source) {}

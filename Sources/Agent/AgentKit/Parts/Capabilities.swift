@@ -120,6 +120,12 @@ package protocol FileWatching: Sendable {
   var missingFiles: (cause: String, mayPass: Bool)? { get }
 }
 
+/// The clients that operators have blocked.
+package protocol BlockListing: Sendable {
+  /// For a new balancer. Nil if there are none.
+  var allBlocks: BlockChange? { get }
+}
+
 /// The flows that pass this node besides its balancer.
 package protocol FlowCounting: Sendable {
   var counts: DirectFigures { get }

@@ -38,6 +38,7 @@ extension Worker {
         }
         return Int(raw) == StreamSocket.wouldBlock
       }
+      if blocks != nil, resetIfBlocked(raw, from: peer.address, at: listening[place].use) == .taken { continue }
       admit(raw, peer, listening[place])
     }
   }
@@ -161,6 +162,7 @@ extension Worker {
       if let source = header.source {
         client.pointee.address = source.address
         client.pointee.port = source.port
+        if blocks != nil, resetIfBlocked(index, client) == .taken { return .closed }
       }
       if let destination = header.destination { proxiedTo[index] = destination }
       client.pointee.isSecure = header.isSecure

@@ -20,6 +20,7 @@ struct DataPlane {
   let reports: ReportBox
   let accessLog: AccessLog
   let cache: CacheManager
+  var blocks: BlockDispatch = BlockDispatch()
   /// In force: the agent's with the operators' adjustments.
   private(set) var configuration: BalancerConfiguration
   /// As the agent has it.

@@ -64,6 +64,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case failback
   case writerChanged
   case internalError
+  case blocked
 
   /// The last server has not taken the connection.
   var isOfConnecting: Bool {
@@ -131,6 +132,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .bodyShed: "slow request body was reset because connections ran short"
     case .writerChanged: "connection was reset because its server is no longer the confirmed writer"
     case .internalError: "connection was reset after an internal error of the balancer"
+    case .blocked: "connection was reset because its client is blocked"
     case .failback: "connection to backup was reset because a regular server is up"
     }
   }
@@ -168,7 +170,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .bodyShed: "KH"
     case .internalError: "ID"
     case .failback, .writerChanged: "UD"
-    case .stopped, .termsChanged: "KD"
+    case .stopped, .termsChanged, .blocked: "KD"
     }
   }
 

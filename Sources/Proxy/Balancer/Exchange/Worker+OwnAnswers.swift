@@ -53,6 +53,20 @@ extension Worker {
     finishAnswer(place, client, editOwnResponse(client, written, isOfRoute: false), closes: closes)
   }
 
+  /// OPTIONS or TRACE that may go no further.
+  @inline(never)
+  mutating func answerHere(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Reading {
+    holdRest(client, head, count)
+    if head.method != .options {
+      answer(index, client, status: 501, "TRACE is not supported")
+      return client.pointee.reading(goesOn: true)
+    }
+    let closes = !client.pointee.keepsAlive || !head.framing.isNone || mustClose(client)
+    let written = LocalResponse.writeOptions(date: date.text(), closes: closes, to: scratch, capacity: scratchByteCount)
+    finishAnswer(index, client, written, closes: closes)
+    return client.pointee.reading(goesOn: true)
+  }
+
   private func errorPage(_ client: Client, _ status: Int) -> LocalPage? {
     let pool = client.pointee.exchange.pool
     let own = pool.exists ? snapshot.pools[pool].terms.errorPages.first { $0.statuses.contains(status) } : nil
@@ -96,6 +110,11 @@ extension Worker {
       return
     }
     noteEnd(client, ending)
+    leaveAnswered(place, client, closes: closes)
+  }
+
+  /// The stream has taken an answer of our own.
+  mutating func leaveAnswered(_ place: ClientIndex, _ client: Client, closes: Bool) {
     endExchange(client)
     if !closes {
       awaitNextRequest(place, client)

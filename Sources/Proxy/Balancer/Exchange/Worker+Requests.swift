@@ -1,7 +1,7 @@
 // Requests on their way from a client to a server. A request passes these stages in order, and each may end it early.
 //
 //  1. `takeHead` parses the head and refuses a malformed one.
-//  2. `beginLayers` removes reserved headers, and `dispatchRequest` checks the body's declared length.
+//  2. `beginLayers` removes reserved headers, `refuseIfBlocked` stops a proxy's blocked client, and `dispatchRequest` checks the length.
 //  3. `applyTLSRules` serves ACME challenges, compares Host with SNI, and redirects to https. `answerHere` ends Max-Forwards: 0.
 //  4. `applyRoutes` finds the route, and `limitRate` applies its rate limit.
 //  5. `authorize` checks passwords or asks the authentication server. A request that had to wait starts again at the length check.
@@ -159,11 +159,16 @@ extension Worker {
     _ index: ClientIndex, _ client: Client, _ head: inout RequestHead, _ options: RequestOptions, _ count: Int
   ) -> Reading {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
-    counters.listeners[Int(client.pointee.listener)].requests.increase()
     beginExchange(client)
     noteBeginning(client, head)
     describeRequest(client, head)
-    if listener.pointee.layers != nil { beginLayers(client, &head) }
+    if listener.pointee.layers != nil {
+      beginLayers(client, &head)
+      if blocks != nil, refuseIfBlocked(index, client, head, count) == .taken {
+        return client.pointee.reading(goesOn: true)
+      }
+    }
+    counters.listeners[Int(client.pointee.listener)].requests.increase()
     countClient(client)
     return dispatchRequest(index, client, &head, options, count)
   }
@@ -286,21 +291,6 @@ extension Worker {
   mutating func holdRest(_ client: Client, _ head: RequestHead, _ count: Int) {
     let arrived = count - Int(head.byteCount)
     client.pointee.stream.holdNext(receiveStart + Int(head.byteCount), arrived, &buffers)
-  }
-
-  /// OPTIONS or TRACE that may go no further.
-  @inline(never)
-  private mutating func answerHere(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Reading
-  {
-    holdRest(client, head, count)
-    if head.method != .options {
-      answer(index, client, status: 501, "TRACE is not supported")
-      return client.pointee.reading(goesOn: true)
-    }
-    let closes = !client.pointee.keepsAlive || !head.framing.isNone || mustClose(client)
-    let written = LocalResponse.writeOptions(date: date.text(), closes: closes, to: scratch, capacity: scratchByteCount)
-    finishAnswer(index, client, written, closes: closes)
-    return client.pointee.reading(goesOn: true)
   }
 
   @inline(__always)

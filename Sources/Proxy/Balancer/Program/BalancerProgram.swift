@@ -5,6 +5,7 @@ internal import Balancing
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Routing
 internal import TLS
 
 package enum BalancerProgram {
@@ -37,12 +38,14 @@ package enum BalancerProgram {
       try Privileges.forbidDumps()
       let vault = TLSVault()
       var registry = ServerRegistry(now: Clock.monotonic, seed: UInt64(bitPattern: Clock.unixNanoseconds), vault: vault)
-      let (configuration, adjustments, sockets) = try awaitStart(control, vault, &registry)
+      var blocks: BlockDispatch = BlockDispatch()
+      let (configuration, adjustments, sockets) = try awaitStart(control, vault, &registry, &blocks)
       var plane = try DataPlane(configuration, adjustments: adjustments, vault: vault)
+      plane.blocks = blocks
       let seeds = try plane.start(
         sockets: sockets, descriptorLimit: Int(clamping: descriptors), registry: &registry)
       let poller = try Poller(capacity: 64)
-      for seed in seeds { try startWorker(seed, progress: page.counter(of: seed.index)) }
+      for seed in seeds { try startWorker(seed, blocks: blocks.filter, progress: page.counter(of: seed.index)) }
       var housekeeper = Housekeeper(
         plane, registry: registry, warnings: warnings, resolver: try NameResolver(), control: control, poller: poller)
       defer {
@@ -64,7 +67,8 @@ package enum BalancerProgram {
 
   /// Certificates and operators' orders come first, so that no client is accepted before them.
   private static func awaitStart(
-    _ control: borrowing ControlSocket, _ vault: TLSVault, _ registry: inout ServerRegistry
+    _ control: borrowing ControlSocket, _ vault: TLSVault, _ registry: inout ServerRegistry,
+    _ blocks: inout BlockDispatch
   ) throws -> (BalancerConfiguration, Adjustments, sockets: [Int32]) {
     var adjustments = Adjustments()
     var sockets: [Int32] = []
@@ -77,6 +81,7 @@ package enum BalancerProgram {
         _ = registry.apply(orders, now: Clock.monotonic)
         adjustments.weights = orders.filter { $0.weight != nil }
       case .switches(let switches): adjustments.switches = switches
+      case .blocks(let change, _): blocks.pass(change, token: 0, to: [])
       case .names(let orders): adjustments.names = orders
       case .start(let configuration):
         return (configuration, adjustments, sockets)
@@ -86,7 +91,9 @@ package enum BalancerProgram {
     throw BalancerFault("internal error: the control socket is unexpectedly non-blocking")
   }
 
-  private static func startWorker(_ seed: WorkerSeed, progress: ProgressPage.Counter) throws(SystemError) {
+  private static func startWorker(_ seed: WorkerSeed, blocks: BlockFilter?, progress: ProgressPage.Counter)
+    throws(SystemError)
+  {
     // A worker that hangs before its first event counts too.
     progress.advance()
     try Threads.start("worker \(seed.index)") {
@@ -95,6 +102,7 @@ package enum BalancerProgram {
       Threads.takeShortTurns()
       do {
         var worker = Worker(seed, progress: progress, poller: try Poller(capacity: 512))
+        worker.blocks = blocks
         try worker.open(seed.first)
         worker.run()
         progress.end()

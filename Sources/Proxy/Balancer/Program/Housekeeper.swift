@@ -229,6 +229,7 @@ struct Housekeeper: ~Copyable {
       adjust(now) { $0.weights = orders.filter { $0.weight != nil } }
     case .memberLost(let member): note(registry.doubtServers(of: member, now: now), now)
     case .switches(let switches): adjust(now) { $0.switches = switches }
+    case .blocks(let change, let token): plane.blocks.pass(change, token: token, to: plane.mailboxes)
     case .writers(let orders, let serial): writers.pass(orders, serial: serial, to: plane)
     case .cache(let request, let token):
       if let result = plane.cache.handle(request, token: token) { report(.cache(result, token: token)) }
@@ -329,6 +330,7 @@ struct Housekeeper: ~Copyable {
       switch report {
       case .tookOver(let generation): tookOver(plane.tookOver(generation, worker: worker))
       case .writersTaken(let serial): if let done = writers.confirm(serial, by: worker, plane) { self.report(done) }
+      case .blocksTaken(let token): if let done = plane.blocks.confirm(token) { self.report(done) }
       case .inUse(let use, let token): plane.noteUse(use, token: token, worker: worker)
       case .quietened(let token): quietened(token, by: worker)
       case .filterRefused(let addresses, let error): askForFilter(addresses, error)

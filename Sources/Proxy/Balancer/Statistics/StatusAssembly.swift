@@ -58,6 +58,10 @@ final class StatusAssembly {
     }
     var status = BalancerStatus(pools: pools, listeners: listeners, warnings: warnings)
     if let warning: String = budget.warning { status.warnings.append(warning) }
+    for (listener, place) in zip(configuration.listeners, layout.listeners) {
+      let count: UInt64 = counters.reduce(0) { $0 + $1.listeners[place].blocked.current }
+      if count > 0 { status.blocked[listener.name] = count }
+    }
     status.shortages = shortages(now: now)
     return status
   }

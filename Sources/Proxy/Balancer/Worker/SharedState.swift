@@ -8,6 +8,7 @@ internal import Health
 internal import Kernel
 internal import Passwords
 internal import Primitives
+internal import Routing
 internal import Synchronization
 internal import TLS
 
@@ -73,6 +74,8 @@ struct ListenerCounters: ~Copyable {
   let accepted = Counter()
   let requests = Counter()
   let refused = Counter()
+  /// See Worker+Blocks.swift.
+  let blocked: Counter = Counter()
   /// Bytes that were passed on without being copied, both ways.
   let spliced = Counter()
   let fullHandshakes = Counter()
@@ -286,6 +289,8 @@ enum WorkerCommand: Sendable {
   /// The server has failed its checks, and its pool says `on_down: reset`.
   case resetTunnels(ServerSlot)
   case writers([WriterLease], serial: UInt64)
+  /// `isStricter`: open connections may be blocked now.
+  case blocks(BlockFilter?, isStricter: Bool, token: UInt64)
   /// From the password checker. Wrong credentials have no user.
   case passwordChecked(EventToken, PasswordChecker.Key, user: [UInt8]?)
   case visit(Visit)
@@ -305,6 +310,7 @@ enum WorkerReport: Sendable {
   case controlRequest(ControlRequest, server: ServerSlot)
   case tookOver(generation: UInt64)
   case writersTaken(serial: UInt64)
+  case blocksTaken(token: UInt64)
   case inUse(SlotUse, token: UInt64)
   case quietened(token: UInt64)
   /// The kernel does not let us filter SYNs to these addresses.

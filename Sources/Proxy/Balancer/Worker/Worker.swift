@@ -10,6 +10,7 @@ internal import HTTP2
 internal import Kernel
 internal import Patterns
 internal import Primitives
+internal import Routing
 internal import Synchronization
 internal import TLS
 
@@ -162,6 +163,8 @@ struct Worker: ~Copyable {
   var handover = Handover()
   var writerLeases: [WriterLease] = []
   var writerSerial: UInt64 = 0
+  /// Nil while no client is blocked.
+  var blocks: BlockFilter?
   /// Clients that linger though they were refused.
   var refusedCount = 0
   /// Where clients connected to as a proxy before us has said, by their places.
@@ -380,6 +383,7 @@ struct Worker: ~Copyable {
         }
       case .resetTunnels(let server): resetTunnels(to: server)
       case .writers(let leases, let serial): take(leases, serial: serial)
+      case .blocks(let filter, let isStricter, let token): take(filter, isStricter: isStricter, token: token)
       case .serve(let pool): queueIsDue(pool)
       case .closeIdle(let server, let count): closeIdle(server, atMost: count)
       case .trustChanged:

@@ -38,6 +38,13 @@ import Testing
     #expect(!isLost(moved: []) { _ in ["web": 100] })
   }
 
+  @Test(arguments: ["web", "mail"]) func `still arrive at the listener that blocks them`(_ listener: String) {
+    let start = Instant(nanoseconds: 1_000_000_000)
+    var clients = LostClients(from: figures(["web": 0]), to: figures(["web": 100]), moved: ["web"], now: start)
+    let verdict = clients.judge(figures(["web": 100]), blocked: [listener: 400], now: start + .seconds(4))
+    #expect((verdict == .arriving) == (listener == "web"))
+  }
+
   @Test func `are lost although an open connection stays busy`() {
     let start = Instant(nanoseconds: 1_000_000_000)
     var clients = LostClients(

@@ -53,8 +53,10 @@ package struct LostClients: Sendable {
     return counts
   }
 
-  package mutating func judge(_ figures: BalancerFigures?, now: Instant) -> Verdict {
-    let counts = Self.counts(figures)
+  /// Clients that are blocked during the trial still arrive. `blocked` counts them by listener.
+  package mutating func judge(_ figures: BalancerFigures?, blocked: [String: UInt64] = [:], now: Instant) -> Verdict {
+    var counts = Self.counts(figures)
+    for (counter, count) in counts { counts[counter] = count + blocked[counter.listener, default: 0] }
     for (counter, last) in busy {
       // A new listener may have taken the clients over.
       let count = counts.filter { other, _ in

@@ -63,12 +63,16 @@ package struct LostSuccesses: Sendable {
       all[.pool(pool.name)] = (responses + Double(open + pool.waiting), responses)
     }
     for listener in figures?.listeners ?? [] {
-      all[.listener(listener.name)] = (Double(listener.requests), Double(listener.traffic.responses.reduce(0, +)))
+      // A block ends its client's requests and tunnels without a response.
+      let blocked: Double = Double(listener.endings["blocked", default: 0])
+      all[.listener(listener.name)] = (
+        Double(listener.requests) - blocked, Double(listener.traffic.responses.reduce(0, +))
+      )
       all[.access(listener: listener.name)] = (
         Double(listener.traffic.responses.reduce(0, +)), Double(listener.traffic.responses.prefix(3).reduce(0, +))
       )
       all[.tunnels(listener: listener.name)] = (
-        Double(listener.traffic.total.count), Double(listener.traffic.firstByte.count)
+        Double(listener.traffic.total.count) - blocked, Double(listener.traffic.firstByte.count)
       )
       guard let results = listener.auth else { continue }
       all[.signIn(listener: listener.name)] = (

@@ -269,7 +269,7 @@ struct TrialWatch: Sendable {
         "TLS handshakes fail, so clients may not trust \(untrusted.shortList) (if this is expected, skip the trial with --watch 0)"
       )
     }
-    let arrivals = clients.judge(figures, now: now)
+    let arrivals = clients.judge(figures, blocked: sources.view.balancer?.blocked ?? [:], now: now)
     if case .lost(let message) = arrivals { problems.append(message) }
     let checks: ApplyJob.Result = isCatchingUp ? .done : servers.judge(sources.view.balancer, now: now)
     if case .failed(let messages) = checks { problems += messages }

@@ -8,6 +8,7 @@ struct FormerState {
   private static let ofMembers = ["intents", "zone.json", "voters"]
   private static let others = [
     "services", "watermarks", "rolling.json", "drained-in-boot", "alerts.json", "sites.json", "acme", "clock.json",
+    "blocks",
   ]
   /// A join replaces these itself, so they move only after `afloat init`.
   private static let ofVersions = ["apply", "configurations"]
