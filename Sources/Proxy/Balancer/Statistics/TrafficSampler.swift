@@ -62,7 +62,7 @@ struct TrafficSampler {
     for counters in plane.counters {
       let lines: TrafficLines = counters.listenerTraffic[slot]
       counts.requests &+= counters.listeners[slot].requests.current
-      counts.refusals &+= counters.listeners[slot].refused.current
+      counts.refusals &+= counters.listeners[slot].refused.current &+ counters.listeners[slot].blocked.current
       counts.errors &+= lines.words[TrafficLines.responses + 4].current
       counts.firstByteSum &+= lines.words[TrafficLines.firstByteSum].current
     }
