@@ -39,7 +39,7 @@ enum Optimized {
   /// For code that runs once for a typed command, or mostly waits, and is no slower for its users. It then compiles in a quarter
   /// of the time. Looking up a type by its name would search all protocol conformances, so the compiler is told to avoid that.
   case never
-  /// For code that is mostly the coding of messages, and is loaded by the elector and the balancer.
+  /// For code that mostly codes messages or reacts to events, and has no hot loop. It is smaller, and compiles sooner.
   case forSize
   /// For code of which each program needs only a part. The linker can then drop or fold single functions, as with `forSize`.
   case byFunction
@@ -222,10 +222,10 @@ let targets: [[Target]] = [
         [
           "APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates",
           .product(name: "Yams", package: "Yams"),
-        ]),
+        ], optimized: .forSize),
       module("Control", ["Primitives", "Quorum"], optimized: .forSize),
       module("Findings", ["Control", "Primitives"], optimized: .always),
-      module("APIModel", ["Primitives", "Control"]),
+      module("APIModel", ["Primitives", "Control"], optimized: .forSize),
       tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
       tests("IntentsTests", ["Intents", "Primitives"]),
       tests("DrainsTests", ["Control", "Drains", "Intents", "Primitives"]),
@@ -243,7 +243,7 @@ let targets: [[Target]] = [
           "Quorum",
           "Settings", "Succession", "TLS",
           .product(name: "Logging", package: "swift-log"),
-        ]),
+        ], optimized: .forSize),
       module(
         "API",
         [
@@ -252,7 +252,7 @@ let targets: [[Target]] = [
           .product(name: "NIOCore", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
           .product(name: "NIOPosix", package: "swift-nio"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ], plugins: ["EmbedStatic"], exclude: ["Static"]),
+        ], optimized: .forSize, plugins: ["EmbedStatic"], exclude: ["Static"]),
       module(
         "Agent",
         [
@@ -261,7 +261,7 @@ let targets: [[Target]] = [
           "Primitives", "Quorum", "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .forSize),
       tests("APITests", ["API", "APIModel", "AgentKit", "Control", "Primitives", "Settings"]),
       tests(
         "AgentTests",
@@ -277,14 +277,15 @@ let targets: [[Target]] = [
       module("Services", ["Primitives"]),
       module(
         "PostgreSQL",
-        ["CPostgreSQL", "Control", "Cryptography", "DebianPostgreSQL", "Kernel", "Primitives", "Services"]),
+        ["CPostgreSQL", "Control", "Cryptography", "DebianPostgreSQL", "Kernel", "Primitives", "Services"],
+        optimized: .forSize),
       module(
         "ServicesFeature",
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "PostgreSQL", "Primitives",
           "Quorum", "Services", "Settings", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .forSize),
       tests(
         "ServicesFeatureTests",
         [
@@ -304,7 +305,7 @@ let targets: [[Target]] = [
           "APIModel", "AgentKit", "Control", "Cryptography", "Fitness", "Intents", "Kernel", "Primitives", "Settings",
           "Drains", "TLS", "Zone",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .forSize),
       tests(
         "ZoneFeatureTests",
         ["APIModel", "AgentKit", "Control", "Drains", "Intents", "Primitives", "Quorum", "Zone", "ZoneFeature"]),
@@ -320,7 +321,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Cryptography", "DNSClient", "Kernel", "Primitives", "Settings", "Sites",
           .product(name: "Logging", package: "swift-log"),
-        ]),
+        ], optimized: .forSize),
       tests("SitesTests", ["Sites", "Simulator", "Primitives"]),
       tests("DNSClientTests", ["DNSClient", "WebAPI", "Control", "Primitives"]),
     ]),
@@ -328,7 +329,9 @@ let targets: [[Target]] = [
     "Features/Certificates",
     [
       module("ACME", ["Primitives"], optimized: .never),
-      module("Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"]),
+      module(
+        "Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"],
+        optimized: .forSize),
       module(
         "ACMEClient",
         ["APIModel", "ACME", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control", "DNSClient", "WebAPI"],
@@ -338,7 +341,7 @@ let targets: [[Target]] = [
         [
           "ACME", "ACMEClient", "APIModel", "AgentKit", "Certificates", "Control", "Cryptography", "DNSClient",
           "Fitness", "Kernel", "Primitives", "Settings", .product(name: "Logging", package: "swift-log"),
-        ]),
+        ], optimized: .forSize),
       tests(
         "CertificatesFeatureTests", ["ACME", "AgentKit", "CertificatesFeature", "Control", "Primitives", "Settings"]),
       tests("ACMETests", ["ACME", "Primitives"]),
@@ -398,7 +401,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Direct", "Fitness", "Gate", "Kernel", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .forSize),
     ]),
   layer(
     "Features/BGP",
@@ -445,7 +448,7 @@ let targets: [[Target]] = [
         [
           "APIModel", "AgentKit", "Control", "Kernel", "Primitives", "RuntimeAPI", "Settings",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        ]),
+        ], optimized: .forSize),
       tests("RuntimeAPITests", ["RuntimeAPI"]),
     ]),
   layer(
