@@ -38,6 +38,7 @@ READ_ROUTES = [
     "/healthz", "/metrics", "/v1/access", "/v1/status", "/v1/members", "/v1/vips", "/v1/services", "/v1/pools", "/v1/listeners",
     "/v1/certificates", "/v1/figures", "/v1/drains", "/v1/events?limit=2000", "/v1/config", "/v1/config/versions",
     "/v1/config/text?number=1", "/v1/activity", "/v1/traffic", "/v1/rules", "/v1/drills", "/v1/alerts",
+    "/v1/errors", "/v1/clients",
 ]
 # The measurement of a command includes the agents' work for its route.
 ROUTES_OF_COMMANDS = {
