@@ -11,6 +11,7 @@ COMMANDS: dict[str, list[str]] = {
     "listeners": ["listeners"],
     "certificates": ["certificates --all"],
     "events": ["events --limit 2000"],
+    "errors": ["errors"],
     "explain": ["explain vip v0", "explain node n1", "explain server large/s7"],
     "server": ["server large/s7 drain; server large/s7 ready"],
     "switch": ["switch r98 large; switch r98 --back"],
