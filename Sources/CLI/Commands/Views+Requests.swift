@@ -52,7 +52,8 @@ extension Views {
       request.pool.map { "pool \($0)" },
     ]
     var steps: [String] = [
-      "\(request.client) " + (request.line.map { "sent \($0)" } ?? "connected"),
+      "\(request.client) "
+        + (request.line.map { "sent \($0)" } ?? (request.mode == .http ? "sent a request" : "connected")),
       "it reached " + way.compactMap { $0 }.joined(separator: ", "),
     ]
     steps += request.servers.map { "server \($0.server) was tried" + ($0.error.map { ": \($0)" } ?? "") }

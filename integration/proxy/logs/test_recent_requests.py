@@ -4,6 +4,8 @@ import contextlib
 import json
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -13,10 +15,13 @@ from lab.zone import succeeded
 from support.proxy.balancer_backends import Reader
 
 SECRET = "marker7secret"
+# The server has a request for /held, and may respond to it.
+ARRIVED, RELEASED = threading.Event(), threading.Event()
 LISTENER = """{bind: ["*:80"], pool: app, forwarded: {trust: [%s/32]}, routes: [
     {name: dead, match: {path_prefix: /dead}, pool: dead},
     {name: flood, match: {path_prefix: /flood}, respond: {status: 503}},
     {name: hidden, match: {path_prefix: /hidden}, pool: dead, log: no},
+    {name: held, match: {path_prefix: /held}, pool: app, log: no},
     {name: limited, match: {path_prefix: /limited}, rate_limit: {requests: 1, every: 1h}, respond: {}}]}"""
 
 
@@ -25,7 +30,10 @@ def serve(connection):
         path = Reader(connection).head()[0].split()[1]
         if path.startswith("/slow"):
             time.sleep(1.1)
-        status, length = 500 if path.startswith("/bug") else 200, 100 if path.startswith("/cut") else 2
+        if path.startswith("/held"):
+            ARRIVED.set()
+            RELEASED.wait(60)
+        status, length = 500 if path.startswith(("/bug", "/held")) else 200, 100 if path.startswith("/cut") else 2
         connection.sendall(f"HTTP/1.1 {status} Word\r\nConnection: close\r\nContent-Length: {length}\r\n\r\nok".encode())
 
 
@@ -45,7 +53,8 @@ def cluster():
         made = Cluster(
             lan, backends=[SimpleNamespace(name="s1", address=f"{host}:8080")], heartbeat="100ms", listener=LISTENER % lan.client.address,
             listeners=['  db: {bind: ["*:5432"], mode: tcp, pool: dead}'], pool_options={"check": "none", "passive": "none"},
-            pools=[f"  dead: {{servers: {{d1: {host}:1, d2: {host}:2}}, check: none, passive: none}}"], extra=["balancer: {threads: 1}"])
+            pools=[f"  dead: {{servers: {{d1: {host}:1, d2: {host}:2}}, check: none, passive: none}}"],
+            extra=["balancer: {threads: 1}"])
         try:
             succeeded(made["n1"].afloat("check", made["n1"].configuration))
             made.start()
@@ -143,6 +152,28 @@ def test_a_quiet_client_is_counted_exactly_on_all_members_although_it_is_limited
         assert ask(cluster, "/limited", "X-Forwarded-For: 198.51.100.9\r\n", count=3, node=node).startswith("HTTP/1.1 429")
     (quiet,) = (one for one in clients(cluster) if one["client"] == "198.51.100.9")
     assert (quiet["requests"], quiet["nodes"]) == (6, ["n1", "n2"]) and 0.3 <= quiet["requests_per_second"] <= 0.6
+
+
+def test_a_reload_that_removes_an_unlogged_route_exposes_no_path(cluster):
+    log = Path(cluster["n1"].directory, "access.log")
+    logged = {"extra": [*cluster.parts["extra"], f"log: {{access: {{to: {log}}}}}"]}
+    cluster["n1"].write(cluster.configuration(**logged))
+    succeeded(cluster["n1"].afloat("reload"))
+    before = {one["id"] for one in errors(cluster)}
+    with ThreadPoolExecutor() as pool:
+        response = pool.submit(ask, cluster, f"/held/{SECRET}")
+        assert ARRIVED.wait(30)
+        without = "\n".join(line for line in cluster.parts["listener"].splitlines() if "held" not in line)
+        cluster["n1"].write(cluster.configuration(listener=without, **logged))
+        succeeded(cluster["n1"].afloat("reload"))
+        RELEASED.set()
+        assert response.result().startswith("HTTP/1.1 500")
+    new = [one for one in errors(cluster) if one["id"] not in before]
+    assert [one["status"] for one in new] == [500]
+    ask(cluster, "/later")
+    wait_until(lambda: "/later" in log.read_text(), 20, "a line of a later request")
+    with invariant():
+        assert SECRET not in json.dumps(new) + log.read_text()
 
 
 def test_a_member_that_does_not_respond_is_named(cluster):

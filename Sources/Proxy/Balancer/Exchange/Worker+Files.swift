@@ -49,12 +49,14 @@ extension Worker {
       return
     }
     if openFileCount >= Self.largestOpenFileCount {
+      keepRequestLine(client, of: head)
       answerFile(index, client, status: 503, "this node has reached its limit of concurrent file transfers")
       return
     }
     let (opened, kind) = openFiles.open(folder.root, relative)
     if case let raw = opened.descriptor, raw < 0 {
       if StreamSocket.isOutOfDescriptors(raw) {
+        keepRequestLine(client, of: head)
         answerFile(index, client, status: 503, "this node has too many files open")
       } else if ServedFile.isForbidden(raw) {
         answerFile(index, client, status: 403, "permission to read the file was denied")

@@ -223,6 +223,7 @@ extension Worker {
   ) {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     client.pointee.exchange.notes.ending = .refused
+    if status >= 500 { keepRequestLine(client, of: head) }
     takeWholeBody(client, head, count)
     answer(index, client, status: status, reason)
   }

@@ -48,6 +48,8 @@ struct ExchangeNotes {
   var isServerStatus = false
   /// The request line was longer than what was captured.
   var isCut = false
+  /// Its route had `log: no` when a reload came, which may have removed that route.
+  var isUnlogged: Bool = false
   /// Ten bytes of counts, then the texts that the log needs; no block where nothing is logged.
   var text = Buffer()
 }

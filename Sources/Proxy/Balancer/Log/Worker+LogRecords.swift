@@ -52,8 +52,13 @@ extension Worker {
       layers: client.pointee.exchange.layers)
   }
 
+  /// The request's route has `log: no`.
+  func isUnlogged(_ client: Client) -> Bool {
+    client.pointee.exchange.notes.isUnlogged || route(of: client)?.pointee.layers?.pointee.isLogged == false
+  }
+
   private func isLogged(_ client: Client, _ ending: Ending) -> Bool {
-    if route(of: client)?.pointee.layers?.pointee.isLogged == false { return false }
+    if isUnlogged(client) { return false }
     guard snapshot.logsOnlyErrors, ending == .complete || ending == .answeredHere || ending == .tunnelEnded else {
       return true
     }

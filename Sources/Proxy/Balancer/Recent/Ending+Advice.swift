@@ -19,7 +19,8 @@ extension Ending {
     }
     return switch self {
     case .complete: "The server sent this status itself, so its own log has the cause."
-    case .answeredHere: "A route or an error page gave this response. If a server was tried, its own log has the cause."
+    case .answeredHere, .refused:
+      "The balancer wrote this response itself, so see its text and the route. If a server was tried, see its log too."
     case .malformed: "The client sent a request that the balancer does not support."
     case .connectionLimit: "Look for a flood with `afloat top --clients`, or raise the listener's limits."
     case .authBusy: "Look for a client that guesses passwords with `afloat top --clients`."

@@ -56,7 +56,7 @@ extension Worker {
 
   /// The first bytes of the request. Empty if they are gone, or must not be shown.
   private func recordedBytes(of client: Client) -> Text {
-    if route(of: client)?.pointee.layers?.pointee.isLogged == false { return .empty }
+    if isUnlogged(client) { return .empty }
     if let layers: Layers = client.pointee.exchange.layers {
       if !layers.pointee.head.isEmpty { return layers.pointee.head.text }
       // A template may have put headers or cookies into the path.

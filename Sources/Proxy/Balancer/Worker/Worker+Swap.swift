@@ -160,6 +160,9 @@ extension Worker {
       let route = Int(client.pointee.exchange.route)
       let listener = Int(client.pointee.listener)
       guard changed.contains(listener), route >= 0, route < old.listeners[listener].routes.count else { continue }
+      if old.listeners[listener].routes[route].layers?.pointee.isLogged == false {
+        client.pointee.exchange.notes.isUnlogged = true
+      }
       let identity = old.listeners[listener].routes[route].identity
       if places[listener] == nil {
         let routes = snapshot.listeners[listener].routes
