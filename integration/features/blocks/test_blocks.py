@@ -23,9 +23,11 @@ pools:
 
 
 def respond(_server, wire, head, _body):
+    if "/held" in head.first:
+        return
     if head.get("upgrade"):
         wire.send("HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
-    elif "/held" not in head.first:
+    else:
         wire.send("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
 
 
@@ -41,12 +43,12 @@ def blocked(agent):
 
 def is_served(client, agent, port=80, header=""):
     """Only a reset counts as a refusal."""
-    with closing(Wire(client.connect(agent.host.address, port, timeout=20))) as wire:
-        try:
+    try:
+        with closing(Wire(client.connect(agent.host.address, port, timeout=20))) as wire:
             wire.send(header + "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
             return wire.head().status == 200
-        except (ConnectionResetError, BrokenPipeError):
-            return False
+    except (ConnectionResetError, BrokenPipeError):
+        return False
 
 
 def proxy_header(source):
@@ -75,9 +77,12 @@ def test_a_block_ends_only_its_clients_connections_and_requests(site):
     shared, upgraded, relayed, shared_streams = dial(proxy), dial(proxy), dial(proxy, 81), greet(dial(proxy))
     relayed.send(proxy_header(VISITOR))
     assert get(relayed)[0].status == 200
-    assert get(upgraded, fields=f"X-Forwarded-For: {VISITOR}\r\nConnection: upgrade\r\nUpgrade: websocket\r\n")[0].status == 101
+    upgrade = f"X-Forwarded-For: {VISITOR}\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+    assert get(upgraded, fields=upgrade)[0].status == 101
     held = shared_streams.open("/held", fields=[("x-forwarded-for", VISITOR)])
-    wait_until(lambda: any("/held" in head.first for head in server.heads), 20, "the held request")
+    upgrading = dial(proxy)
+    upgrading.send(f"GET /held HTTP/1.1\r\nHost: h\r\n{upgrade}\r\n")
+    wait_until(lambda: sum("/held" in head.first for head in server.heads) == 2, 20, "the held requests")
 
     run(agent, "block", client.address)
     run(agent, "block", VISITOR, "--for", "10m")
@@ -87,7 +92,7 @@ def test_a_block_ends_only_its_clients_connections_and_requests(site):
         assert not any(is_served(proxy, agent, 81, proxy_header(source)) for source in (VISITOR, f"::ffff:{VISITOR}"))
         assert [get(shared, fields=f"X-Forwarded-For: {VISITOR}\r\n")[0].status for _ in range(3)] == [403] * 3
         assert shared_streams.ask(fields=[("x-forwarded-for", VISITOR)]).status == 403
-    assert [plain.rest(), tunnel.rest(), upgraded.rest(), relayed.rest()] == [b""] * 4
+    assert [plain.rest(), tunnel.rest(), upgraded.rest(), upgrading.rest(), relayed.rest()] == [b""] * 5
     streams.wait_for_close()
     assert shared_streams.reset_of(held) is not None
     assert get(shared, fields=f"X-Forwarded-For: {NEIGHBOUR}\r\n")[0].status == 200
@@ -122,6 +127,7 @@ def test_blocks_outlast_restarts_and_reach_a_member_that_was_down(stage):
     with invariant():
         assert not is_served(client, first) and not is_served(client, second)
     assert is_served(other, second)
+    assert "no block of its own" in run(second, "unblock", VISITOR)
 
     # The client waits in the socket's queue while the next balancer starts.
     former = second.balancer

@@ -20,8 +20,6 @@ package struct BlockList: Sendable {
     var digest: UInt64 = 0
     /// No entry expires earlier.
     var nextExpiry: Int64 = .max
-    /// No entry is dated later.
-    var latest: Int64 = 0
   }
 
   private var buckets: [Bucket] = Array(repeating: Bucket(), count: bucketCount)
@@ -43,6 +41,9 @@ package struct BlockList: Sendable {
   package var entries: [Block] { buckets.indices.flatMap(entries(inBucket:)) }
   package var digests: [UInt64] { buckets.map(\.digest) }
   package var digest: UInt64 { buckets.reduce(0) { $0 ^ $1.digest } }
+
+  /// The block or the remembered lift of exactly this network.
+  package subscript(network: AddressPrefix) -> Block? { entry(of: network)?.block }
 
   /// The narrowest block in effect that contains this network.
   package func block(covering network: AddressPrefix) -> Block? {
@@ -87,7 +88,7 @@ package struct BlockList: Sendable {
   package enum Merge: Equatable, Sendable {
     /// With the resulting entry.
     case changed(Block)
-    /// A later entry says the opposite. It has changed if it is now kept for longer.
+    /// A later entry has shortened this block, or has undone this lift. It has changed if it is now kept for longer.
     case overruled(changed: Block?)
     case known, expired, datedAhead, full
   }
@@ -98,7 +99,8 @@ package struct BlockList: Sendable {
     let former: Block? = entry(of: block.network)?.block
     guard former != nil || entryCount < BlockRules.largestMergedCount else { return .full }
     let merged: Block = store(block, now: now)
-    if (merged.until > now) != (block.until > now) { return .overruled(changed: merged == former ? nil : merged) }
+    let isOverruled: Bool = block.until > now ? merged.until < block.until : merged.until > now
+    if isOverruled { return .overruled(changed: merged == former ? nil : merged) }
     return merged == former ? .known : .changed(merged)
   }
 
@@ -114,24 +116,11 @@ package struct BlockList: Sendable {
 
   // MARK: Time
 
-  /// With a confirmed clock, the entries from a clock that was ahead go too. They would last longer than their authors meant.
-  package mutating func expire(now: Int64, isClockConfirmed: Bool = false) {
-    let horizon: Int64 = isClockConfirmed ? now + BlockRules.largestLead : .max
-    for index in buckets.indices where buckets[index].nextExpiry <= now || buckets[index].latest > horizon {
-      var (next, latest): (Int64, Int64) = (.max, 0)
-      var due: [Block] = []
-      for entry in buckets[index].entries.values {
-        if entry.nextExpiry <= now || entry.block.since > horizon {
-          due.append(entry.block)
-        } else {
-          (next, latest) = (min(next, entry.nextExpiry), max(latest, entry.block.since))
-        }
-      }
-      (buckets[index].nextExpiry, buckets[index].latest) = (next, latest)
-      for block in due {
-        let stays: Bool = block.keptUntil > now && block.since <= horizon
-        set(stays ? Entry(block: block, isActive: false) : nil, for: block.network)
-      }
+  package mutating func expire(now: Int64) {
+    for index in buckets.indices where buckets[index].nextExpiry <= now {
+      let due: [Block] = buckets[index].entries.values.filter { $0.nextExpiry <= now }.map(\.block)
+      for block in due { set(block.keptUntil > now ? Entry(block: block, isActive: false) : nil, for: block.network) }
+      buckets[index].nextExpiry = buckets[index].entries.values.lazy.map(\.nextExpiry).min() ?? .max
     }
   }
 
@@ -158,10 +147,7 @@ package struct BlockList: Sendable {
     let index: Int = Self.bucket(of: network)
     let former: Entry? = exchange(&buckets[index].entries[network], with: entry)
     buckets[index].digest ^= (former?.block.digest ?? 0) ^ (entry?.block.digest ?? 0)
-    if let entry {
-      buckets[index].nextExpiry = min(buckets[index].nextExpiry, entry.nextExpiry)
-      buckets[index].latest = max(buckets[index].latest, entry.block.since)
-    }
+    if let entry { buckets[index].nextExpiry = min(buckets[index].nextExpiry, entry.nextExpiry) }
     entryCount += (entry == nil ? 0 : 1) - (former == nil ? 0 : 1)
     let isActive: Bool = entry?.isActive ?? false
     guard isActive != former?.isActive ?? false else { return }

@@ -61,6 +61,11 @@ final class BlockCommands: AgentPart {
     record("client_blocked", entry, "blocked for \(Quantities.text(.seconds(seconds))) by \(entry.author)")
     var answer: APIBlockAnswer = await commit(entry, exchange)
     answer.until = Self.time(entry.until)
+    let senders: [AddressPrefix] = (configuration.listeners + (context.plan.balancer?.listeners ?? []))
+      .flatMap(\.proxySenders).filter(\.isDefault).flatMap(\.networks)
+    if senders.contains(where: { $0.contains(network.address) || network.contains($0.address) }) {
+      answer.warnings.append("it may still send PROXY headers for other clients (list the senders in proxy_from)")
+    }
     if !configuration.directListeners.isEmpty {
       answer.warnings.append("listeners in direct mode still serve this client (use a firewall for those)")
     }
@@ -70,12 +75,17 @@ final class BlockCommands: AgentPart {
   /// A missing block is no error, because fail2ban lifts its bans at about the time of their expiry.
   private func unblock(_ request: APIUnblockRequest, _ exchange: BlockExchange?) async throws -> APIBlockAnswer {
     let network: AddressPrefix = try Self.refusing(.invalid) { try BlockRules.network(request.network) }
+    let asked: BlockExchange.Outcomes = blocks.list[network] == nil ? await exchange?.fetch(network) ?? [] : []
     let now: Int64 = blocks.now
     var answer: APIBlockAnswer = APIBlockAnswer(network: network.shortText)
     let lift = blocks.change { $0.lift(network, author: request.by ?? "an operator", now: now) }
     if let lift {
       if lift.wasActive { record("client_unblocked", lift.entry, "lifted by \(lift.entry.author)") }
       answer = await commit(lift.entry, exchange)
+    } else {
+      // Without an entry, nothing can tell a member later.
+      answer = Self.answer(network, asked.filter { $0.outcome != nil })
+      answer.warnings += asked.filter { $0.outcome == nil }.map { "\($0.member) is down, and could not be asked" }
     }
     answer.changed = lift?.wasActive ?? false
     if let wider: Block = blocks.list.block(covering: network) {
@@ -87,8 +97,12 @@ final class BlockCommands: AgentPart {
   private func commit(_ entry: Block, _ exchange: BlockExchange?) async -> APIBlockAnswer {
     async let others = exchange?.spread(entry) ?? []
     let own: NodeBlocks.Outcome = await blocks.commit([entry])
-    var answer: APIBlockAnswer = APIBlockAnswer(network: entry.network.shortText)
-    for (member, outcome) in await [(context.plan.node, own)] + others {
+    return Self.answer(entry.network, await [(context.plan.node, own)] + others)
+  }
+
+  private static func answer(_ network: AddressPrefix, _ outcomes: BlockExchange.Outcomes) -> APIBlockAnswer {
+    var answer: APIBlockAnswer = APIBlockAnswer(network: network.shortText)
+    for (member, outcome) in outcomes {
       if outcome == nil { answer.pending.append(member.text) }
       if let failure: String = outcome?.failure { answer.failed.append("not in effect on \(member): \(failure)") }
       if let cause: String = outcome?.unsaved {

@@ -9,9 +9,13 @@ internal import Primitives
 internal import Synchronization
 
 final class BlockExchange: AgentPart, ClusterReading {
-  /// The text has the lines of `Block`. The response is a `NodeBlocks.Outcome`.
+  /// By other member. One that is down has no outcome.
+  typealias Outcomes = [(member: NodeName, outcome: NodeBlocks.Outcome?)]
+
+  /// The texts have the lines of `Block`, or a network. The response is a `NodeBlocks.Outcome`.
   private enum Command: Codable {
     case recordBlocks(String)
+    case tellBlock(String)
   }
 
   /// `from` is the first bucket that is left of a long repair.
@@ -35,34 +39,46 @@ final class BlockExchange: AgentPart, ClusterReading {
 
   init(_ blocks: NodeBlocks, _ cluster: Cluster) { (self.blocks, self.cluster) = (blocks, cluster) }
 
-  /// By other member. One that is down has no outcome.
-  func spread(_ block: Block) async -> [(member: NodeName, outcome: NodeBlocks.Outcome?)] {
+  func spread(_ block: Block) async -> Outcomes {
+    // A member that only seems dead gets the entry too.
+    for peer in peers.connected where isDown(peer) { peers.send(Message.blockEntries(block.line), to: peer) }
+    let failure: String = "it runs release 0.3.0, which cannot block (it gets the blocks once upgraded)"
+    return await askAll(
+      .recordBlocks(block.line), ofOlder: NodeBlocks.Outcome(failure: block.until > 0 ? failure : nil))
+  }
+
+  /// Merges the other members' entries of a network, which a repair may not have brought yet.
+  func fetch(_ network: AddressPrefix) async -> Outcomes {
+    await askAll(.tellBlock(network.description), ofOlder: NodeBlocks.Outcome()).map { member, outcome in
+      guard let line: String = outcome?.entry else { return (member, outcome) }
+      // The lift that follows is saved.
+      let (entries, now): ([Block], Int64) = ([Block](lines: line), blocks.now)
+      let results: [BlockList.Merge] = blocks.change { list in entries.map { list.merge($0, now: now) } }
+      guard results.contains(.datedAhead) || results.contains(.full) else { return (member, outcome) }
+      return (member, NodeBlocks.Outcome(failure: "\(plan.node) cannot take its block (run the command on \(member))"))
+    }
+  }
+
+  private func askAll(_ command: Command, ofOlder older: NodeBlocks.Outcome) async -> Outcomes {
     await withTaskGroup(of: (NodeName, NodeBlocks.Outcome?).self) { group in
-      for peer in peers.link.peers { group.addTask { (peer, await self.send(block, to: peer)) } }
+      for peer in peers.link.peers { group.addTask { (peer, await self.ask(command, of: peer, ofOlder: older)) } }
       return await group.reduce(into: []) { $0.append($1) }.sorted { $0.0 < $1.0 }
     }
   }
 
-  private func send(_ block: Block, to peer: NodeName) async -> NodeBlocks.Outcome? {
-    guard peers.connected.contains(peer) else {
-      return state(of: peer) == .alive ? NodeBlocks.Outcome(failure: "its agent is not connected") : nil
-    }
-    // The channel takes much longer than the elector to notice a death.
-    guard state(of: peer) != .dead else {
-      peers.send(Message.blockEntries(block.line), to: peer)
-      return nil
-    }
-    guard peers.link.level(of: peer) >= .numbered else {
-      return NodeBlocks.Outcome(failure: "it runs release 0.3.0, which cannot block (it gets the blocks once upgraded)")
-    }
-    let answer: ChannelAnswer? = await peers.request(Command.recordBlocks(block.line), of: peer, timeout: Self.timeout)
+  private func ask(_ command: Command, of peer: NodeName, ofOlder older: NodeBlocks.Outcome) async
+    -> NodeBlocks.Outcome?
+  {
+    if isDown(peer) { return nil }
+    guard peers.connected.contains(peer) else { return NodeBlocks.Outcome(failure: "its agent is not connected") }
+    guard peers.link.level(of: peer) >= .numbered else { return older }
+    let answer: ChannelAnswer? = await peers.request(command, of: peer, timeout: Self.timeout)
     if let outcome = answer?.decoded(as: NodeBlocks.Outcome.self) { return outcome }
-    return state(of: peer) == .dead ? nil : NodeBlocks.Outcome(failure: "its agent did not respond")
+    return isDown(peer) ? nil : NodeBlocks.Outcome(failure: "its agent did not respond")
   }
 
-  private func state(of peer: NodeName) -> MemberStatus.State? {
-    controls.view.elector?.members.first { $0.name == peer }?.state
-  }
+  /// The elector notices a death much sooner than the channel.
+  private func isDown(_ peer: NodeName) -> Bool { members.contains { $0.name == peer && !$0.alive } }
 
   func step(_ step: inout ClusterStep) {
     let now: Instant = step.now
@@ -85,6 +101,10 @@ final class BlockExchange: AgentPart, ClusterReading {
         outcome.failure = refusal ?? outcome.failure
         return try ChannelAnswer(encoding: outcome)
       })
+    }
+    if case (.tellBlock(let text), let reply)? = event.command(Command.self) {
+      let line: String? = AddressPrefix(text).flatMap { blocks.list[$0] }?.line
+      reply.send(after: { try ChannelAnswer(encoding: NodeBlocks.Outcome(entry: line)) })
     }
     switch event.message(Message.self) {
     case .blocksDigest(let digest, let first)?:
@@ -109,14 +129,14 @@ final class BlockExchange: AgentPart, ClusterReading {
     for block in received {
       switch blocks.change({ $0.merge(block, now: now) }) {
       case .changed(let entry): changes.append(entry)
-      case .known: break
+      case .known, .expired: break
       case .overruled(let changed):
         if let changed { changes.append(changed) }
         refusal = "it has a later command for this network (repeat yours in a moment)"
-      case .expired: if block.until > 0 { refusal = "the block has expired by its clock (run NTP on every node)" }
       case .datedAhead: refusal = "its clock is behind (run NTP on every node)"
       case .full: refusal = "it has reached its limit of \(BlockRules.largestMergedCount) blocks and lifts"
       }
+      if block.until > 0, block.until <= now { refusal = "the block has expired by its clock (run NTP on every node)" }
     }
     return (changes, refusal)
   }

@@ -50,7 +50,7 @@ struct BlockProtection: Sendable {
     }
     var paths: Set<String> = []
     for listener in configuration.listeners {
-      // The default senders are all private networks. The balancer never closes their connections to a bind for proxies.
+      // The default senders are all private networks. A bind for proxies still lets them pass on their clients.
       let senders: [ProxySenders] = listener.proxySenders.filter { !$0.isDefault }
       let files: [String] = (listener.forwardedTrustFiles + senders.flatMap(\.files)).filter {
         paths.insert($0).inserted

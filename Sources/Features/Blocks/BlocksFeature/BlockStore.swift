@@ -74,7 +74,7 @@ final class BlockStore: Sendable {
   /// Returns the file's number of entries.
   private func write(_ changes: [Block], after lineCount: Int?, of list: () -> BlockList) throws(SystemError) -> Int {
     let entryCount: Int = list().entryCount
-    guard let lineCount, entryCount > 0, lineCount <= 2 * entryCount + Self.spareLineCount, Files.exists(file.path)
+    guard let lineCount, lineCount <= 2 * entryCount + Self.spareLineCount, Files.exists(file.path)
     else {
       let entries: [Block] = list().entries
       try file.write(BlockJournal(entries))

@@ -17,6 +17,8 @@ final class NodeBlocks: AgentPart, BlockListing {
     var failure: String?
     /// The reason why a restart would lose it.
     var unsaved: String?
+    /// The line of the entry that a peer has asked for.
+    var entry: String?
   }
 
   private struct State {
@@ -108,10 +110,10 @@ final class NodeBlocks: AgentPart, BlockListing {
   }
 
   private func poll() async {
-    let (now, isConfirmed): (Int64, Bool) = (now, context.cluster?.time.majorityCount ?? 0 > 1)
-    change { $0.expire(now: now, isClockConfirmed: isConfirmed) }
+    let now: Int64 = now
+    change { $0.expire(now: now) }
     await tellBalancer(onlyNews: true)
-    if list.entryCount == 0 || store.isBehind { _ = await store.save([]) { self.list } }
+    if store.isBehind { _ = await store.save([]) { self.list } }
   }
 
   func follow(_ plan: SupervisorPlan) async {

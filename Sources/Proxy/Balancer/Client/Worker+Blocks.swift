@@ -25,8 +25,8 @@ extension Worker {
     let isStream: Bool = client.pointee.carrier.exists
     // A stream of a blocked peer ends with its connection.
     if filter.blocks(client.pointee.address) { return !isStream }
-    return client.pointee.isTrusted && (isStream || client.pointee.phase == .tunnel)
-      && filter.blocks(client.pointee.source)
+    let isUpgrade: Bool = client.pointee.phase == .tunnel || client.pointee.exchange.wantsUpgrade
+    return client.pointee.isTrusted && (isStream || isUpgrade) && filter.blocks(client.pointee.source)
   }
 
   private mutating func endBlocked(_ index: ClientIndex, _ client: Client) {

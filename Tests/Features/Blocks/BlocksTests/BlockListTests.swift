@@ -72,16 +72,26 @@ import Testing
     #expect(list.entryCount == 0)
   }
 
-  @Test func `drops an entry from a clock that was far ahead, but only by a confirmed clock`() throws {
+  @Test func `takes no entry from a clock that is far ahead, and loses none by a clock that is behind`() throws {
     var (ahead, other): (BlockList, BlockList) = (BlockList(), BlockList())
     let near: Block = try ahead.block(host(1), seconds: 90_000, author: "a", now: start + 60_000)
     let far: Block = try ahead.block(host(2), seconds: 60, author: "a", now: start + 86_400_000)
     let results: [BlockList.Merge] = [other.merge(near, now: start), other.merge(far, now: start)]
     #expect(results == [.changed(near), .datedAhead])
-    ahead.expire(now: start)
-    #expect(ahead.count == 2)
-    ahead.expire(now: start, isClockConfirmed: true)
-    #expect(ahead.active == [near])
+    ahead.expire(now: 0)
+    #expect(ahead.count == 2 && BlockList(stored: ahead.entries, now: 0).count == 2)
+  }
+
+  @Test func `tells a sender whose block a later command has shortened, but not one that it has extended`() throws {
+    var list: BlockList = BlockList()
+    _ = try list.block(host(1), seconds: 60, author: "a", now: start + 5)
+    let results: [BlockList.Merge] = [start + 60_000, start + 60_005, 0].map {
+      list.merge(Block(host(1), since: start, until: $0, author: "b"), now: start)
+    }
+    #expect(results == [.known, .known, .expired])
+    let longer: BlockList.Merge = list.merge(
+      Block(host(1), since: start, until: start + 90_000, author: "b"), now: start)
+    #expect(longer == .overruled(changed: list[host(1)]) && list[host(1)]?.until == start + 60_005)
   }
 
   @Test func `has room for 100,000 blocks that expire, and refuses one beyond its limit`() throws {
