@@ -38,6 +38,7 @@ def test_the_hooks_are_unprivileged_and_keep_one_state_file(system):
     assert leader.path(STATE).exists()
 
 
+@pytest.mark.slow
 def test_settings_that_the_hooks_could_not_write_show_before_a_failover(system):
     replica = system.others(system.wait_until_ok())[0]
 
@@ -156,6 +157,7 @@ def test_the_last_leader_stops_with_its_agent_and_goes_on_without_its_service(sy
     system.wait_until_ok()
 
 
+@pytest.mark.slow
 def test_a_paused_leader_goes_on_without_the_package(system):
     leader = system.wait_until_ok()
     leader.run("afloat", "pause", "db")

@@ -92,6 +92,7 @@ def test_a_calm_cluster_shows_the_traffic_and_the_takeover_of_another_node(page)
     assert all(name.startswith(dashboard.URL) for name in page.value("performance.getEntriesByType('resource').map((one) => one.name)"))
 
 
+@pytest.mark.slow
 def test_the_theme_follows_the_system_until_one_is_chosen(page):
     colour = "getComputedStyle(document.body).backgroundColor"
     page.emulate(scheme="dark")
@@ -119,6 +120,7 @@ def test_a_move_by_keyboard_needs_the_token_and_a_preflight(site, page):
     assert site.token not in page.value("location.href + document.cookie + JSON.stringify(localStorage) + document.body.outerHTML")
 
 
+@pytest.mark.slow
 def test_servers_and_services_are_taken_out_and_put_back(site, page):
     page.wait_for("#pools", "b3")
     page.click('[aria-label="Change app/b3"]')
@@ -285,6 +287,7 @@ def test_a_frozen_agent_is_not_shown_as_live_and_the_page_recovers(site, page):
     page.wait_for("header", "Live")
 
 
+@pytest.mark.slow
 def test_causes_are_listed_before_their_consequences(site, page):
     site.lan.cut([site.lan["n2"], site.lan["n3"]], [site.lan["n1"]])
     try:

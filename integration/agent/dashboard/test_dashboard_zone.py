@@ -55,6 +55,7 @@ def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, p
     page.wait_for("dialog", f"stops sending new clients to app/{crowd.names[876]}")
 
 
+@pytest.mark.slow
 def test_the_servers_of_the_zone_are_listed_page_by_page(site, page, crowd):
     page.wait_for("h1", "Sign in")
     page.press(site.token + ENTER)

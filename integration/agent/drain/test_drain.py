@@ -88,6 +88,7 @@ def test_a_server_can_be_drained_on_every_node_and_made_ready(stage):
     assert agent.afloat("server", "app/nothing", "drain").returncode != 0
 
 
+@pytest.mark.slow
 def test_drain_of_an_unknown_node_is_a_usage_error(stage):
     cluster = stage.cluster()
     assert cluster.agents[0].afloat("drain", "nobody").returncode == 2

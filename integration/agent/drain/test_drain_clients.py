@@ -28,6 +28,7 @@ def downloads(cluster, count, size, *options):
         stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
 
 
+@pytest.mark.slow
 def test_a_drain_under_200_slow_downloads_ends_none(stage):
     cluster = stage.cluster(nodes=2, backends=1)
     size = int(os.environ.get("AFLOAT_DOWNLOAD_BYTES", "70000"))
@@ -175,6 +176,7 @@ def test_a_listener_ends_long_connections_without_a_deadline(stage):
         one.close()
 
 
+@pytest.mark.slow
 def test_a_forced_drain_resets_what_other_nodes_have_on_its_servers_and_nothing_else(stage):
     cluster, holder, servers, clients = dripping(stage)
     other = next(agent for agent in cluster.agents if agent is not holder)

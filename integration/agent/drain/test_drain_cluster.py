@@ -76,6 +76,7 @@ def roles(cluster):
     return holder, *[agent for agent in cluster.agents if agent is not holder]
 
 
+@pytest.mark.slow
 def test_a_drain_of_the_holder_under_load_loses_nothing_survives_a_kill_and_ends_with_undrain(cluster):
     holder, asked, watching = roles(cluster)
     with Traffic(cluster.lan.client, cluster.vip, rate=2500, clients=16) as traffic:

@@ -47,6 +47,7 @@ def test_a_drain_of_the_last_working_server_is_refused_and_undrain_names_what_is
     assert second.returncode == 3 and "then only n3 would be left to hold the VIPs" in second.stderr, second.stderr
 
 
+@pytest.mark.slow
 def test_a_node_with_a_full_state_disk_is_drained_and_records_that_later(stage):
     cluster = stage.cluster(nodes=2, start=False, extra=[MEMBERS])
     one, other = cluster.agents

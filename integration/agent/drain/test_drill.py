@@ -52,6 +52,7 @@ def test_a_drill_finds_a_switch_that_drops_only_the_vip(stage):
     assert f"cannot reach {cluster.vip}:80" in failed["detail"] and holder.holder() == holder.name
 
 
+@pytest.mark.slow
 def test_a_drill_finds_a_standby_without_the_holders_program(stage):
     cluster = stage.cluster(nodes=2)
     holder = cluster.holder()
@@ -112,6 +113,7 @@ def test_a_refused_request_proves_no_service_and_a_move_warns_of_the_targets_con
     assert "no response proves service at TCP port 81" in succeeded(holder.afloat("drill", "--watch", "1s"))
 
 
+@pytest.mark.slow
 def test_a_drill_fails_if_the_holder_refuses_the_required_port(stage):
     cluster = stage.cluster(nodes=2, vip_options={"requires": [{"port": 81}]})
     holder = cluster.holder()

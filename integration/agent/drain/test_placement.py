@@ -86,6 +86,7 @@ def test_rolling_stops_at_a_member_that_loses_its_default_route(stage):
     assert cluster.holders() == [n1]
 
 
+@pytest.mark.slow
 def test_a_standby_foresees_the_loss_of_a_server_that_only_the_holder_reaches(stage):
     cluster = stage.cluster(nodes=2, backends=1, vip_options={"requires": "[{pool: app, strict: yes}]"})
     holder = cluster.holder()
@@ -115,6 +116,7 @@ def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
     assert n1.afloat("server", "app/b2", "maint").returncode == 0
 
 
+@pytest.mark.slow
 def test_a_backup_server_keeps_a_strict_vip(stage):
     cluster = stage.cluster(nodes=2, backends=2, start=False, vip_options={"requires": "[{pool: app, strict: yes}]"})
     backup = cluster.backends[1].address

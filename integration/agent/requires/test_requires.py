@@ -72,6 +72,7 @@ def test_a_missing_file_moves_the_vip_and_the_last_holder_keeps_it(stage):
     assert required[0]["requirement"].startswith("file ") and required[0]["cause"] == "it does not exist"
 
 
+@pytest.mark.slow
 def test_where_nobody_has_what_is_required_somebody_holds_it_all_the_same(stage):
     """From the start, and after the end of the node that held it."""
     cluster = require(stage, "{file: @/ready}", nodes=2)
@@ -86,6 +87,7 @@ def test_where_nobody_has_what_is_required_somebody_holds_it_all_the_same(stage)
     assert "ready: it does not exist" in vip(second)["ineligible"]
 
 
+@pytest.mark.slow
 def test_a_hung_name_server_loses_the_vip(stage):
     cluster = require(stage, "{check: {dns: a.example, every: 200ms}}, {check: dns}", nodes=2)
     command = ["dnsmasq", "-k", "--conf-file=/dev/null", "--pid-file=", "--no-resolv", "--host-record=a.example,192.0.2.1"]
@@ -100,6 +102,7 @@ def test_a_hung_name_server_loses_the_vip(stage):
     wait_until(lambda: len(vip(first)["eligible"]) == 2, 30, "the recovery")
 
 
+@pytest.mark.slow
 def test_a_port_must_come_to_be_open_at_the_vip(stage):
     cluster = require(stage, "{port: 81, at_vip: yes}", nodes=2)
     n1, n2 = cluster.agents
@@ -197,6 +200,7 @@ def test_a_pool_without_servers_moves_the_vip(stage):
     assert vip(second)["ineligible"] is None
 
 
+@pytest.mark.slow
 def test_a_required_pool_is_the_one_that_its_clients_are_switched_to(stage):
     options = {"requires": "[balancer, {pool: app}]"}
     cluster = stage.cluster(nodes=2, backends=2, vip_options=options)

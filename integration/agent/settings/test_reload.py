@@ -66,6 +66,7 @@ def pool(stage):
         made.agent.stop()
 
 
+@pytest.mark.slow
 def test_a_reload_changes_the_level_and_the_form_of_the_log(pool):
     def lines():
         with open(pool.agent.log, encoding="utf-8") as file:
@@ -125,6 +126,7 @@ def test_a_port_comes_and_goes(pool):
     assert [item["bind"] for item in pool.agent.query("listeners")] == [[f"{node.address}:80"]]
 
 
+@pytest.mark.slow
 def test_a_file_that_is_cut_short_before_its_listeners_is_refused(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     agent = cluster.holder()
@@ -137,6 +139,7 @@ def test_a_file_that_is_cut_short_before_its_listeners_is_refused(stage):
     assert agent.query("listeners") == []
 
 
+@pytest.mark.slow
 def test_a_port_that_another_program_has_is_refused(pool):
     node = pool.lan.nodes[0]
     other = node.start("/usr/bin/python3", "-m", "http.server", "8090", log="other.log")
@@ -179,6 +182,7 @@ def test_sighup_reloads(pool):
     assert list(pool.states()) == names[:1]
 
 
+@pytest.mark.slow
 def test_a_new_balancer_starts_with_the_new_configuration(pool):
     names = list(pool.states())
     pool.write(names=names[:1], listeners='  more: {bind: ["*:8081"], pool: app}\n')
@@ -223,6 +227,7 @@ def test_accepted_configurations_are_kept_compared_and_brought_back(pool):
     assert len(pool.agent.query("config", "list")) == 3, "kept over a restart"
 
 
+@pytest.mark.slow
 def test_what_needs_a_restart_is_refused_and_says_so(stage):
     cluster = stage.cluster(nodes=2)
     agent = cluster.agents[0]
@@ -283,6 +288,7 @@ def test_a_vips_address_changes_where_it_is_held(stage):
     assert "192.0.2.102" not in holder.host.addresses()
 
 
+@pytest.mark.slow
 def test_a_reload_that_overlaps_the_holders_accepts_its_new_address(stage):
     cluster = stage.cluster(nodes=2)
     holder = cluster.wait_for_holder()
@@ -344,6 +350,7 @@ def test_a_new_vip_is_there_at_once_and_has_one_holder_all_along(stage):
         assert changes == (["vip_gained"] if agent.holder("second") == agent.name else []), changes
 
 
+@pytest.mark.slow
 def test_requirements_that_a_reload_brings_count_from_their_first_answer_on(stage):
     cluster = stage.cluster(nodes=2, backends=1, vip_options={"requires": "[]"})
     holder = cluster.wait_for_holder()
@@ -366,6 +373,7 @@ def test_requirements_that_a_reload_brings_count_from_their_first_answer_on(stag
     wait_until(lambda: cluster.holder() in others, 10, "the node whose balancer serves")
 
 
+@pytest.mark.slow
 def test_a_vip_on_an_interface_that_is_missing_is_refused_or_waits(stage):
     cluster = stage.cluster(nodes=2, start=False)
     text = cluster.configuration(vips=["  db: {addresses: [198.51.100.9/24], interface: eth9}"])
@@ -390,6 +398,7 @@ def test_a_vip_on_an_interface_that_is_missing_is_refused_or_waits(stage):
     wait_until(lambda: "198.51.100.9" in agent.host.run("ip", "addr", "show", "dev", "eth9").stdout, 15, "the VIP")
 
 
+@pytest.mark.slow
 def test_a_removed_vip_is_told_to_its_hook(stage):
     cluster = stage.cluster(nodes=1)
     agent = cluster.agents[0]
@@ -436,6 +445,7 @@ def test_another_heartbeat_interrupts_nothing(stage, before, after):
         assert not events(agent, "vip_lost") and not events(agent, "member_dead"), agent.query("events")
 
 
+@pytest.mark.slow
 def test_what_cannot_be_opened_is_refused_by_the_check_already(pool, tmp_path):
     def checked(text):
         pool.agent.write(pool.text() + text)
@@ -458,6 +468,7 @@ def test_what_cannot_be_opened_is_refused_by_the_check_already(pool, tmp_path):
         pool.lan.client.connect(pool.lan.nodes[0].address, 8181, timeout=2)
 
 
+@pytest.mark.slow
 def test_a_refusal_is_json_where_that_was_asked_for(pool):
     pool.agent.write(pool.text() + "nonsense: 1\n")
     done = pool.agent.afloat("reload", "--json")
@@ -485,6 +496,7 @@ def test_a_rollback_keeps_an_edit_that_was_never_accepted(pool):
     assert done.returncode == 0 and "before-rollback" not in done.stdout, "what is in the list is not kept once more"
 
 
+@pytest.mark.slow
 def test_what_this_machine_lacks_is_said(pool, tmp_path):
     site = tmp_path / "site"
     site.mkdir(mode=0o700)

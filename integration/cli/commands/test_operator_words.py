@@ -86,6 +86,7 @@ def test_orders_have_the_author_that_the_kernel_names(stage):
     assert causes == ["drain by nobody", "ready by root (for anna)"]
 
 
+@pytest.mark.slow
 def test_a_terminal_gets_what_fits(stage):
     cluster = stage.cluster(nodes=2, backends=2, pools=["  green: {servers: {g1: 192.0.2.52:80}, check: none}"])
     agent = cluster.agents[0]
@@ -104,6 +105,7 @@ def test_a_terminal_gets_what_fits(stage):
     assert "switched route web/default goes to pool green" in agent.afloat("status").stdout
 
 
+@pytest.mark.slow
 def test_a_move_to_a_drained_node_says_what_to_do(stage):
     cluster = stage.cluster(nodes=2)
     holder = cluster.wait_for_holder()
@@ -113,6 +115,7 @@ def test_a_move_to_a_drained_node_says_what_to_do(stage):
     assert f"web cannot be moved to {other.name}: that node is drained (run afloat undrain first)" in refused.stderr
 
 
+@pytest.mark.slow
 def test_a_previous_holder_says_that_it_keeps_the_address(stage):
     cluster = stage.cluster(nodes=2, backends=1)
     holder = cluster.wait_for_holder()

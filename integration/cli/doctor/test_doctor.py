@@ -1,11 +1,11 @@
 """`afloat doctor`: each fault is made for real, and the words that tell of it are looked for. What this machine lacks anyway
 (real-time scheduling, a user afloat, calm) is looked at by area, so that it does not hide what a test is about."""
 
-import json
 import os
 import subprocess
 
 import pytest
+from cli.doctor.report import Report
 from lab import Agent, executables, wait_until
 from lab.agent import keygen
 
@@ -15,27 +15,6 @@ PORT = 7076
 def command(agent, *arguments, seconds=1):
     return [os.path.join(executables(), "afloat"), "doctor", "--config", agent.configuration, "--node", agent.name,
             "--socket", agent.socket, "--for", f"{seconds}s", *arguments]
-
-
-class Report:
-    """What a doctor printed as JSON."""
-
-    def __init__(self, status, output, errors=""):
-        assert output, f"the doctor printed nothing: {errors}"
-        self.status = status
-        self.told = json.loads(output)
-
-    def of(self, area, *levels):
-        """Messages and remedies of an area, of these levels (all where none is named)."""
-        return [f"{one['level']}: {one['message']} / {one.get('remedy') or ''}" for one in self.told["findings"]
-                if one["area"] == area and (not levels or one["level"] in levels)]
-
-    def about(self, area, name):
-        """Findings of an area whose message begins with a name."""
-        return [one for one in self.of(area) if one.split(": ", 1)[1].startswith(f"{name}:")]
-
-    def member(self, name):
-        return next(one for one in self.told["members"] if one["name"] == name)
 
 
 def examine(agent, *prefix, seconds=1, **options):
@@ -124,6 +103,7 @@ def test_a_firewall_that_drops_the_group_is_named_with_its_rule(pair):
     assert report.status == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("chain, rules, words", [
     ("type filter hook input priority 0; policy drop;", ["ct state established,related accept", "tcp dport 22 accept"],
      "failure: the policy of chain guard of table inet filter drops heartbeats from n2"),
@@ -146,12 +126,14 @@ def test_a_firewall_that_lets_the_cluster_pass_is_fine(pair):
     assert only(examine(agent).of("firewall")).startswith("ok: no rule of nftables blocks heartbeats")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rule", "level"), [("ct status dnat accept", "failure"), ("meta mark 7 accept", "warning")])
 def test_a_rule_for_rare_packets_does_not_make_a_firewall_fine(pair, rule, level):
     nft(pair.agents[0].host, [rule, "tcp dport 7076 reject"])
     assert only(examine(pair.agents[0]).of("firewall")).startswith(level)
 
 
+@pytest.mark.slow
 def test_a_standalone_node_has_its_listeners_and_its_site_checked(stage):
     host = stage.lan(nodes=1).nodes[0]
     text = 'listeners:\n  web: {bind: "*:80", pool: app}\npools:\n  app: {servers: {s: "192.0.2.51:80"}}\n'
@@ -167,6 +149,7 @@ def test_a_standalone_node_has_its_listeners_and_its_site_checked(stage):
     assert only(examine(agent).of("firewall")).startswith("ok: ")
 
 
+@pytest.mark.slow
 def test_missing_capabilities_are_named_with_what_they_cost(pair):
     agent = pair.agents[0]
     drop = "-cap_net_admin,-sys_nice,-setpcap".replace("cap_", "")
@@ -179,6 +162,7 @@ def test_missing_capabilities_are_named_with_what_they_cost(pair):
     assert report.status == 2
 
 
+@pytest.mark.slow
 def test_without_the_power_to_load_ebpf_the_missing_gate_is_told(pair):
     agent = pair.agents[0]
     drop = "-bpf,-sys_admin"
@@ -187,6 +171,7 @@ def test_without_the_power_to_load_ebpf_the_missing_gate_is_told(pair):
     assert any("can be loaded and attached" in line for line in examine(agent).of("kernel", "ok"))
 
 
+@pytest.mark.slow
 def test_a_user_hears_that_root_sees_more(pair):
     agent = pair.agents[0]
     for path in (agent.configuration, os.path.join(agent.directory, "cluster.key")):
@@ -196,6 +181,7 @@ def test_a_user_hears_that_root_sees_more(pair):
     assert report.of("firewall", "note"), report.of("firewall")
 
 
+@pytest.mark.slow
 def test_an_interface_that_is_missing_is_said_with_those_that_are_there(pair):
     agent = pair.agents[0]
     agent.write(pair.configuration(interface="eth7"))
@@ -203,6 +189,7 @@ def test_an_interface_that_is_missing_is_said_with_those_that_are_there(pair):
     assert "interface eth7 does not exist; this machine has lo, eth0" in line and "cluster.interface" in line
 
 
+@pytest.mark.slow
 def test_an_address_that_is_not_this_nodes(pair):
     agent = pair.agents[0]
     agent.host.run("ip", "addr", "del", f"{agent.host.address}/24", "dev", "eth0")
@@ -212,6 +199,7 @@ def test_an_address_that_is_not_this_nodes(pair):
                for line in failures)
 
 
+@pytest.mark.slow
 def test_the_kernels_own_settings(pair):
     agent = pair.agents[0]
     agent.host.run("sysctl", "-w", "net.ipv4.conf.eth0.arp_ignore=8")
@@ -222,6 +210,7 @@ def test_the_kernels_own_settings(pair):
                for line in examine(agent).of("interfaces", "failure"))
 
 
+@pytest.mark.slow
 def test_a_vip_that_is_there_already(pair):
     agent = pair.agents[0]
     agent.host.run("ip", "addr", "add", f"{pair.vip}/24", "dev", "eth0")
@@ -239,6 +228,7 @@ def test_a_key_that_others_can_read_and_one_that_is_missing(pair):
     assert "afloat keygen" in only(examine(agent).of("configuration"))
 
 
+@pytest.mark.slow
 def test_a_bad_configuration_is_told_and_the_host_is_examined_all_the_same(pair):
     agent = pair.agents[0]
     agent.write(pair.configuration().replace("heartbeat:", "hartbeat:"))
@@ -249,6 +239,7 @@ def test_a_bad_configuration_is_told_and_the_host_is_examined_all_the_same(pair)
     assert done.returncode == 2 and "--config" in done.stdout
 
 
+@pytest.mark.slow
 def test_a_port_that_another_program_has(stage):
     lan = stage.lan(nodes=1)
     text = 'listeners:\n  web: {bind: ["192.0.2.11:8088"], pool: app}\npools:\n  app: {servers: {s: "192.0.2.51:80"}}\n'
@@ -267,6 +258,7 @@ def test_a_port_that_another_program_has(stage):
 # Members, without an agent here
 
 
+@pytest.mark.slow
 def test_a_member_without_an_agent_and_one_that_is_not_there(stage):
     cluster = stage.cluster(nodes=3, start=False)
     cluster.lan.silence(cluster.lan.nodes[2])
@@ -277,6 +269,7 @@ def test_a_member_without_an_agent_and_one_that_is_not_there(stage):
         "no route to host" in line, line
 
 
+@pytest.mark.slow
 def test_an_agent_elsewhere_is_heard_and_no_more_is_claimed(pair):
     pair.agents[1].start()
     wait_until(lambda: pair.agents[1].query("status"), 15, "the agent of n2")
@@ -286,6 +279,7 @@ def test_an_agent_elsewhere_is_heard_and_no_more_is_claimed(pair):
     assert report.member("n2")["hears_multicasts"] is None
 
 
+@pytest.mark.slow
 def test_an_agent_elsewhere_whose_heartbeats_do_not_arrive(pair):
     one, two = pair.agents
     two.start()
@@ -317,6 +311,7 @@ def test_two_doctors_try_the_way_between_them(pair):
         assert member["multicast_probes"] > 0 and member["unicast_probes"] > 0
 
 
+@pytest.mark.slow
 def test_two_doctors_find_a_way_that_only_goes_in_one_direction(pair):
     one, two = pair.agents
     # n2 gets nothing of UDP: n1 hears it, and is not heard.
@@ -329,6 +324,7 @@ def test_two_doctors_find_a_way_that_only_goes_in_one_direction(pair):
     assert theirs.member("n1")["multicast_probes"] == 0
 
 
+@pytest.mark.slow
 def test_two_doctors_of_a_cluster_that_uses_unicast(stage):
     cluster = stage.cluster(nodes=2, start=False, cluster={"transport": "unicast"})
     cluster.lan.drop_multicasts()
@@ -337,6 +333,7 @@ def test_two_doctors_of_a_cluster_that_uses_unicast(stage):
         assert only(report.about("members", other)).startswith(f"ok: {other}: probes pass in both directions by unicast")
 
 
+@pytest.mark.slow
 def test_another_machine_with_this_nodes_name(stage):
     lan = stage.lan(nodes=2)
     from lab import Cluster
@@ -356,6 +353,7 @@ def test_another_machine_with_this_nodes_name(stage):
 # Members, beside an agent
 
 
+@pytest.mark.slow
 def test_multicasts_that_only_go_one_way_are_told_from_both_sides(pair):
     pair.start()
     pair.wait_for_holder()
@@ -372,6 +370,7 @@ def test_multicasts_that_only_go_one_way_are_told_from_both_sides(pair):
     wait_until(told, 30, "both to tell of it")
 
 
+@pytest.mark.slow
 def test_one_of_two_interfaces_that_carries_nothing_is_named(stage):
     """Heartbeats go by the other one, so that nothing else shows it."""
     cluster = stage.cluster(
@@ -391,6 +390,7 @@ def test_one_of_two_interfaces_that_carries_nothing_is_named(stage):
     wait_until(lambda: "does not get this node's multicasts to 239.255.70.76:7076 on eth1" in told(), 20, "the other way")
 
 
+@pytest.mark.slow
 def test_members_that_speak_over_ipv6(stage):
     lan = stage.lan(nodes=2, ipv6=True)
     from lab import Cluster
@@ -409,6 +409,7 @@ def test_members_that_speak_over_ipv6(stage):
     assert "drops heartbeats from n2 to [ff02::7076]:7076" in "".join(examine(cluster.agents[0]).of("firewall", "failure"))
 
 
+@pytest.mark.slow
 def test_a_peer_that_hears_nothing_of_this_node(pair):
     """A one-way cut, below what a firewall could show."""
     pair.start()
@@ -424,6 +425,7 @@ def test_a_peer_that_hears_nothing_of_this_node(pair):
                "the one-way link")
 
 
+@pytest.mark.slow
 def test_a_configuration_that_the_agent_does_not_run(pair):
     pair.start()
     pair.wait_for_holder()

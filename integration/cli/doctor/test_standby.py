@@ -41,6 +41,7 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     assert standby.query("listeners")[0]["accepted"] == 0, "a probe is no connection"
 
 
+@pytest.mark.slow
 def test_a_failover_passes_over_a_preferred_standby_with_a_closed_listener(stage):
     cluster = stage.cluster(backends=1, heartbeat="100ms", vip_options={"prefer": "[n1, n2, n3]", "failback": "at_once"})
     cluster["n2"].host.run("nft", "-f", "-", input=CLOSED)
@@ -97,6 +98,7 @@ def test_with_two_interfaces_a_drain_covers_the_public_address_and_a_cut_is_blam
     assert holder.afloat("drain").returncode == 3
 
 
+@pytest.mark.slow
 def test_a_holder_whose_firewall_closes_only_the_vip_is_degraded_until_clients_fail(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", cluster={"paths": "report"})
     holder = cluster.holder()
@@ -106,6 +108,7 @@ def test_a_holder_whose_firewall_closes_only_the_vip_is_degraded_until_clients_f
     assert holder.query("status")["verdict"] == "DEGRADED"
 
 
+@pytest.mark.slow
 def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     holder = cluster.holder()

@@ -34,7 +34,7 @@ def only(cluster, count):
 
 
 @pytest.mark.parametrize("transport", ["multicast", "unicast"])
-@pytest.mark.parametrize("network", NETWORKS)
+@pytest.mark.parametrize("network", [name if name == "IPv4" else pytest.param(name, marks=pytest.mark.slow) for name in NETWORKS])
 @pytest.mark.quiet
 def test_the_survivor_serves_while_all_others_are_off(stage, network, transport):
     cluster = stage.cluster(start=False, cluster={**PATIENT, "transport": transport}, **NETWORKS[network])

@@ -29,6 +29,7 @@ def behind_a_gateway(stage, paths):
     return cluster, cluster["n1"], cluster["n2"]
 
 
+@pytest.mark.slow
 def test_a_member_that_starts_with_a_fault_gets_no_failback(stage):
     cluster, first, second = behind_a_gateway(stage, "act")
     first.stop()
@@ -68,6 +69,7 @@ def test_a_shared_or_only_reported_fault_moves_nothing(stage, paths, struck):
     assert "vip_lost" not in [event["kind"] for event in first.query("events")]
 
 
+@pytest.mark.slow
 def test_the_last_survivor_serves_local_clients_without_its_gateway(stage):
     cluster, first, second = behind_a_gateway(stage, "act")
     second.stop()
@@ -78,6 +80,7 @@ def test_the_last_survivor_serves_local_clients_without_its_gateway(stage):
     assert first.holder() == "n1"
 
 
+@pytest.mark.slow
 def test_no_echo_is_sent_with_paths_off(stage):
     cluster, _, _ = behind_a_gateway(stage, "off")
     time.sleep(4)

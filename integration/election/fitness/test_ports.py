@@ -12,6 +12,7 @@ def codes(agent):
     return {one["code"] for one in agent.query("status")["conditions"]}
 
 
+@pytest.mark.slow
 def test_a_plain_vip_stays_behind_a_firewall_that_admits_only_clients(stage):
     cluster = stage.cluster(nodes=2, heartbeat="200ms", start=False)
     client, port = cluster.lan.client, 3306

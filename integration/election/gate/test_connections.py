@@ -194,6 +194,7 @@ def leftovers(host):
     return [line for line in listed.splitlines() if "proto 175" in line]
 
 
+@pytest.mark.slow
 def test_rules_that_a_vpn_adds_during_a_handover_keep_their_order(stage):
     cluster, addresses = echo_cluster(stage, timing={"heartbeat": "100ms"})
     first = cluster.holder()
@@ -207,6 +208,7 @@ def test_rules_that_a_vpn_adds_during_a_handover_keep_their_order(stage):
     assert lines[0].asks("after")
 
 
+@pytest.mark.slow
 def test_the_successor_gets_the_answers_to_connections_that_it_translates_to_the_vip(stage):
     cluster, _ = echo_cluster(stage, timing={"heartbeat": "100ms"})
     second = next(agent for agent in cluster.agents if agent is not cluster.holder())

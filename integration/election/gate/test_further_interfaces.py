@@ -194,6 +194,7 @@ def test_only_the_flows_of_a_vip_that_has_left_lose_their_way_to_a_container(sce
         wait_until(lambda: translated() == {host.address}, 10, "the end of the VIP's flows")
 
 
+@pytest.mark.slow
 def test_flows_to_a_container_outlast_a_short_loss_of_quorum(stage):
     def member(node):
         return node.address if node.name == "n1" else f"{{address: {node.address}, role: witness}}"

@@ -127,6 +127,7 @@ def test_a_node_with_other_addresses_takes_the_vip_from_a_dead_holder_only(clust
     say([second], "DEGRADED: ", "192.0.2.100/24 on n1", "192.0.2.101/24 on n2")
 
 
+@pytest.mark.slow
 def test_a_removed_member_is_told_so_and_its_drain_ends(cluster):
     first, second, former = cluster.agents
     assert first.afloat("drain", "n3", "--reason", "it goes").returncode == 0

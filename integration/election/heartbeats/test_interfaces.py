@@ -140,6 +140,7 @@ def test_a_path_that_is_dead_is_told_of_while_the_other_works(stage, fault):
     assert len(events(one, "path_lost")) == 1
 
 
+@pytest.mark.slow
 def test_an_interface_without_multicasts_says_so(stage):
     cluster = two_networks(stage)
     one = cluster["n1"]

@@ -76,6 +76,7 @@ def test_with_unicast_a_cut_off_holder_is_replaced(stage, fault):
         wait_until(lambda: len(cluster.holders()) == 1 and cluster.agreed(), 10, "one holder after the repair")
 
 
+@pytest.mark.slow
 def test_with_unicast_the_resign_of_a_killed_elector_reaches_the_peers(stage):
     cluster = stage.cluster(cluster={"transport": "unicast"}, heartbeat="500ms")
     holder = wait_until(lambda: cluster.agreed(), 20, "agreement")

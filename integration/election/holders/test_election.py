@@ -25,6 +25,7 @@ def test_one_node_holds_the_vip_and_all_agree_on_it(stage, nodes):
                    {node.name: "alive" for node in cluster.lan.nodes}, 10, "every member alive")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("preferred", ["n1", "n3"])
 def test_the_preferred_node_holds_the_vip_where_failback_is_at_once(stage, preferred):
     order = [preferred] + [name for name in ("n1", "n2", "n3") if name != preferred]

@@ -56,6 +56,7 @@ def test_at_once_brings_it_back_without_a_gap_and_says_why(stage):
         "failback" in lost[-1] + "".join(causes(cluster["n1"], "vip_gained")), lost
 
 
+@pytest.mark.slow
 def test_a_duration_counts_from_when_the_node_may_hold_it_again(stage):
     wait = 4
     cluster = start_with_holder(stage, f"{wait}s")

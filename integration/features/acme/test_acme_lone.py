@@ -105,6 +105,7 @@ def test_refusals_are_explained_and_a_restart_orders_nothing_again(site):
     assert authority.ordered() == sorted([*names, NAME])
 
 
+@pytest.mark.slow
 def test_an_order_that_another_site_has_finished_is_placed_again_at_once(site):
     link = "https://authority.example/docs/rate-limits/#new-certificates-per-registered-domain"
     limited = json.dumps({"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many " * 50 + link}).encode()
@@ -178,6 +179,7 @@ def test_the_child_has_no_powers_and_ends_with_the_agent_whose_order_is_repeated
     says(agent, "OK", "status")
 
 
+@pytest.mark.slow
 def test_a_busy_authority_costs_no_attempt_and_a_bad_chain_is_not_kept(site):
     answers = {"busy.example.org": problem(429, "rateLimited", Retry_After="600"), "down.example.org": problem(503, "serverInternal")}
 
@@ -209,6 +211,7 @@ def attempt_after_failure(agent, name, seconds=30):
     return wait_until(failed, seconds, f"the failure of {name}", every=0.5)
 
 
+@pytest.mark.slow
 def test_a_lost_connection_costs_no_hour(site):
     def hang_up(_order):
         raise ConnectionResetError
@@ -237,6 +240,7 @@ def test_a_slow_order_costs_minutes_and_a_repeated_validation_shows_its_error(si
     says(agent, "is still pending: connection: the test says so")
 
 
+@pytest.mark.slow
 def test_a_return_to_the_earlier_directory_needs_no_order(site):
     agent, authority = site(NAME)
     first = served(agent, authority)

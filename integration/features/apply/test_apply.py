@@ -64,6 +64,7 @@ def test_a_file_that_breaks_a_pool_is_undone_before_it_reaches_the_holder(member
     cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_a_file_that_cuts_the_members_off_undoes_itself(members):
     cluster = members()
     for agent in cluster.running():
@@ -206,6 +207,7 @@ def test_a_version_that_fails_on_a_returning_member_is_not_tried_again(members):
     cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_an_agent_that_dies_in_a_trial_starts_with_the_old_version_whole(members):
     cluster = members()
     cluster.file("n2", "503.html").write_text("sorry")
@@ -332,6 +334,7 @@ def test_changes_that_need_a_restart_are_checked_and_explained(members):
     assert done.returncode == 0 and "until you restart its agent" in done.stderr, done.stderr
 
 
+@pytest.mark.slow
 def test_every_member_reports_a_missing_root_and_an_address_that_none_has(members):
     cluster = members(count=2)
     cluster["n2"].host.run("ip", "address", "add", "192.0.2.77/24", "dev", "eth0")

@@ -45,6 +45,7 @@ def test_a_deferred_check_undoes_the_change_on_all_members_and_a_failure_names_i
     assert done.returncode == 4 and "server app/b1 is down" in problems[0] and "404" in problems[0], done.stderr
 
 
+@pytest.mark.slow
 def test_a_name_that_needs_the_other_sites_is_undone_with_the_way_to_add_it(members):
     cluster = members(count=1)
     replace(cluster.file("n1", "sites.key"), keygen().encode(), 0o600)

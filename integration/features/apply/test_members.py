@@ -47,6 +47,7 @@ def test_a_member_and_a_witness_join_and_leave(members):
     assert all("was revoked" in refused(cluster.join("n4", one)) for one in revoked)
 
 
+@pytest.mark.slow
 def test_join_advises_neither_to_stop_nor_to_remove_a_living_member(members):
     cluster = members(count=1, spare=2)
     invitation = cluster.invite()
@@ -249,6 +250,7 @@ def test_a_removed_member_brings_nothing_into_its_next_cluster(members):
     assert cluster.have(cluster.file("n1").read_text())
 
 
+@pytest.mark.slow
 def test_a_member_without_a_version_keeps_its_state_when_it_joins_again(members):
     cluster = members(count=2)
     cluster["n2"].stop()
@@ -258,6 +260,7 @@ def test_a_member_without_a_version_keeps_its_state_when_it_joins_again(members)
     assert not cluster.file("n2", "state/left-cluster").exists()
 
 
+@pytest.mark.slow
 def test_a_member_that_clients_depend_on_is_not_removed(members):
     cluster = members()
     Backend(cluster["n3"].host).start()

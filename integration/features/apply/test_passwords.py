@@ -2,6 +2,8 @@
 
 from contextlib import closing
 
+import pytest
+
 from lab import Traffic, wait_until
 from lab.pki import replace
 from lab.zone import refused, succeeded
@@ -85,6 +87,7 @@ def test_a_password_file_outside_the_directory_is_loaded_unless_it_is_empty(memb
     succeeded(cluster.apply(text, "--force"))
 
 
+@pytest.mark.slow
 def test_a_broken_auth_server_fails_a_trial_and_shows_on_a_standby(members):
     cluster = members(count=2)
     one = cluster.lan.backends[0]

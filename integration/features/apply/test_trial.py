@@ -84,6 +84,7 @@ def test_servers_in_mode_tcp_must_still_respond(members):
         clients.kill()
 
 
+@pytest.mark.slow
 def test_a_rename_or_a_drain_that_would_cost_clients_is_refused(members):
     cluster = members(count=2)
     renamed = cluster.text.replace("vips:\n  web:", "vips:\n  www:")
@@ -96,6 +97,7 @@ def test_a_rename_or_a_drain_that_would_cost_clients_is_refused(members):
     assert "no other node is eligible for VIP web" in refused(cluster["n2"].afloat("members", "remove", "n1"))
 
 
+@pytest.mark.slow
 def test_a_trial_needs_the_holder(members):
     cluster = members()
     rules = "tcp dport 7076 reject with tcp reset; tcp sport 7076 reject with tcp reset;"
@@ -118,6 +120,7 @@ def test_an_undo_restores_a_file_that_was_copied_to_all_members(members):
     assert cluster.have(page)
 
 
+@pytest.mark.slow
 def test_the_previous_file_gets_a_whole_trial_unless_it_is_a_rollback(members):
     cluster = members(count=1, pool_options={"check": "tcp"})
     one, two = cluster.lan.backends

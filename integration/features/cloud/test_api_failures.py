@@ -60,6 +60,7 @@ def test_the_survivor_of_two_moves_the_route_tables_that_still_exist(in_cloud):
     cluster.wait_for_cloud(other_than=holder)
 
 
+@pytest.mark.slow
 def test_apply_takes_another_machines_address_only_by_force(in_cloud):
     cluster = in_cloud("hetzner", nodes=1, start=False, cluster={"apply": "yes"})
     cluster.save("apply.key", keygen())

@@ -147,6 +147,7 @@ def test_a_holder_that_the_probes_do_not_reach_gives_way(in_cloud):
     wait_for_ok(standby)
 
 
+@pytest.mark.slow
 def test_a_standby_sends_from_its_own_address_after_that_returns(in_cloud):
     cluster = in_cloud("hetzner", nodes=2, backends=0)
     host, router = roles(cluster)[1].host, cluster.cloud.router.address

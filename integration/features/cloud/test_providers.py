@@ -78,6 +78,7 @@ def test_one_write_fetches_the_address_and_a_reload_finds_obstacles(single, prov
         wait_for_words(agent, words)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider,words", [("aws", "would displace the Elastic IP 203.0.113.21"), ("digitalocean", "takes only one")])
 def test_a_machines_other_public_address_is_reported_and_kept(single, provider, words):
     cluster, cloud, agent = single(provider)
@@ -88,6 +89,7 @@ def test_a_machines_other_public_address_is_reported_and_kept(single, provider, 
     assert cloud.target() is None
 
 
+@pytest.mark.slow
 def test_routes_of_both_families_are_created_in_every_table(single):
     tables = (TABLE, "rtb-0b2")
     options = {"addresses": '[198.51.100.5/32, "2001:db8:5::1/128"]', "reach": f"{{route_tables: [{', '.join(tables)}]}}"}
@@ -102,6 +104,7 @@ def test_routes_of_both_families_are_created_in_every_table(single):
     assert any("NextToken" in call.fields for call in cloud.calls)
 
 
+@pytest.mark.slow
 def test_hetzner_moves_several_addresses_in_turn_and_unassigns_on_demand(single):
     options = {"addresses": '[203.0.113.20/32, "2001:db8:5::1/64", "2001:db8:5::2/64"]'}
     cluster, cloud, agent = single("hetzner", ipv6=True, vip_options=options)
@@ -151,6 +154,7 @@ def test_ids_name_a_machine_that_its_address_does_not(single, provider, identity
     assert cloud.target() == "n1"
 
 
+@pytest.mark.slow
 def test_a_roles_key_is_kept_until_it_is_refused_or_nearly_expired(single):
     cluster, cloud, agent = single("aws")
     cloud.without_role.add("n1")
@@ -215,6 +219,7 @@ def test_secrets_show_nowhere_even_if_the_api_quotes_them(single, provider):
     assert "lab-secret" not in "".join([child, Path(agent.log).read_text(), *shown, *stored])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider,reach,words", [
     ("aws", "route_tables", f"arn:aws:ec2:eu-central-1:*:route-table/{TABLE}"), ("hetzner", "public_ip", "Read & Write"),
     ("digitalocean", "public_ip", "reserved_ip:update"), (None, "probe", "port 59999"), (None, "program", "move-vip"),

@@ -79,6 +79,7 @@ def test_names_fail_over_and_other_records_stay(hosted, kind):
     assert not any(host.secret in text for text in [*shown, Path(berlin.agent.log).read_text()])
 
 
+@pytest.mark.slow
 def test_a_database_name_avoids_cloudflares_proxy_and_shows_its_real_ttl(hosted):
     listeners = {"web": None, "db": {"bind": ["*:5432"], "mode": "tcp", "pool": "app"}}
     lab, host = hosted(Cloudflare, names={"db": {"ttl": "30s"}}, changes=PATIENT | {"listeners": listeners})
@@ -170,6 +171,7 @@ def test_records_that_no_resolver_sees_are_reported(hosted, kind):
     assert (done.returncode, "2 names not updated" in done.stderr) == ((1, True) if host else (0, False)), done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_the_standby_writes_the_record_of_an_active_site_with_a_dead_token(hosted):
     lab, host = hosted(Cloudflare, changes=PATIENT)
     lab.berlin.put("dns.secret", host.file("0" * 40))

@@ -60,6 +60,7 @@ def test_changes_act_on_the_whole_cluster_and_last(stage):
     wait_until(lambda: ",MAINT," in (send(standby, "show stat app 4 1") or ""), 30, "the socket of the next agent", every=0.3)
 
 
+@pytest.mark.slow
 def test_a_server_starts_in_maintenance_until_it_is_enabled(stage):
     cluster = stage.cluster(nodes=2, backends=2, heartbeat="100ms", start=False)
     for agent in cluster.agents:

@@ -105,6 +105,7 @@ def test_a_paused_service_stays_until_it_is_resumed(queue):
     wait_until(lambda: service(other).get("leader") == other.name, 30, "another leader")
 
 
+@pytest.mark.slow
 def test_a_drain_takes_the_service_away(queue):
     first = leader(queue)
     done = first.afloat("drain", first.name)
@@ -132,6 +133,7 @@ def test_a_pause_outlasts_a_restart_of_every_agent(queue):
     wait_until(lambda: all(service(one).get("paused") for one in queue.agents), 20, "the pause everywhere")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("queue", [", failover: manual"], indirect=True)
 def test_with_manual_failover_a_dead_leader_is_replaced_by_a_move_only(queue):
     first = leader(queue)

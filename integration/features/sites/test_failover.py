@@ -72,6 +72,7 @@ def test_names_return_after_a_pulled_uplink(lab, linger):
     fails_over_and_back(lab, lambda: lab.pull_uplink("berlin"), lambda: lab.plug_uplink("berlin"), linger)
 
 
+@pytest.mark.slow
 def test_a_relapse_starts_the_wait_for_failback_again(lab):
     for _ in range(2):
         lab.berlin.application.stop()
@@ -84,6 +85,7 @@ def test_a_relapse_starts_the_wait_for_failback_again(lab):
     assert time.monotonic() - repaired >= FAILBACK
 
 
+@pytest.mark.slow
 def test_real_resolvers_resolve_the_zone(sites):
     lab = sites(names={"www": {}, "api.eu": {"prefer": ["helsinki", "berlin"]}, "@": {}}, ipv6=True).start()
     for resolver in lab.resolvers():
@@ -126,6 +128,7 @@ def test_both_sites_serve_during_a_cut_and_the_better_one_afterwards(sites, cut)
     lab.wait_for("berlin")
 
 
+@pytest.mark.slow
 def test_a_stand_in_answer_lasts_one_second(sites):
     lab = sites(changes={"dns": {"dead_after": "4s"}}).start()
     lab.cut_between("berlin", "helsinki")
@@ -135,6 +138,7 @@ def test_a_stand_in_answer_lasts_one_second(sites):
     lab.wait_for("berlin")
 
 
+@pytest.mark.slow
 def test_questions_go_to_tcp_while_a_sign_of_life_is_late(sites):
     lab = sites(changes={"dns": {"dead_after": "4s"}}).start()
     lab.isolate("berlin")

@@ -32,6 +32,7 @@ def test_a_hang_on_the_holder_moves_the_vip_and_no_name(sites, process):
     lab.wait_for("berlin")
 
 
+@pytest.mark.slow
 def test_a_site_without_a_certificate_is_unhealthy_while_a_healthy_site_has_it(sites):
     acme = {"contact": "ops@example.com", "names": ["shop.example.com"], "directory": "https://127.0.0.1:9/directory"}
     lab = sites(changes={"listeners": {"web": {"bind": ["*:80", "*:443"], "tls": {"certificates": ["acme", "www.pem"], "acme": acme}}}})
@@ -54,6 +55,7 @@ def test_a_site_without_a_certificate_is_unhealthy_while_a_healthy_site_has_it(s
     wait_until(lambda: "certificates_differ" not in str(lab.berlin.agent.query("status")), 30, "the condition's end", 0.2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [1, 2])
 def test_a_tcp_connection_is_forwarded_only_once(sites, nodes):
     changes = {"dns": {"dead_after": "60s"}, "listeners": {"raw": {"bind": ["*:7000"], "mode": "tcp", "pool": "app"}}}

@@ -57,6 +57,7 @@ def test_a_restarted_site_does_not_name_itself_before_it_knows(sites, restarted,
     assert active in said and said <= {active, "silence", "SERVFAIL"}
 
 
+@pytest.mark.slow
 def test_questions_are_held_and_then_fail_while_health_is_unknown(sites, tmp_path):
     script = pki.replace(tmp_path / "slow", f"#!/bin/sh\nwhile [ ! -e {tmp_path}/go ]; do sleep 0.05; done\n".encode(), 0o755)
     lab = sites(names={"www": {"requires": [{"script": script, "every": "30s", "timeout": "25s"}], "last_resort": "192.0.2.60"}})
@@ -69,6 +70,7 @@ def test_questions_are_held_and_then_fail_while_health_is_unknown(sites, tmp_pat
     lab.wait_for("berlin", at=[lab.berlin])
 
 
+@pytest.mark.slow
 def test_at_a_common_start_the_worse_site_waits_for_the_first_checks_of_the_better(sites, tmp_path):
     slow = pki.replace(tmp_path / "slow", b"#!/bin/sh\nsleep 0.8\n", 0o755)
     lab = sites()
@@ -78,6 +80,7 @@ def test_at_a_common_start_the_worse_site_waits_for_the_first_checks_of_the_bett
     assert {cause.partition(":")[0] for cause in answers} == {"berlin"}
 
 
+@pytest.mark.slow
 def test_a_reload_that_adds_a_slow_requirement_moves_nothing(sites, tmp_path):
     slow = pki.replace(tmp_path / "slow", b"#!/bin/sh\nsleep 2\n", 0o755)
     lab = sites().start()
@@ -99,6 +102,7 @@ def test_a_hanging_agent_leaves_no_old_answer_behind(sites):
     lab.wait_for("berlin")
 
 
+@pytest.mark.slow
 def test_a_hanging_balancer_loses_the_name_before_it_is_replaced(sites):
     lab = sites().start()
     balancer = lab.berlin.agent.balancer
@@ -110,6 +114,7 @@ def test_a_hanging_balancer_loses_the_name_before_it_is_replaced(sites):
         os.kill(balancer, signal.SIGCONT)
 
 
+@pytest.mark.slow
 def test_a_stopping_agent_hands_its_names_over_without_waiting_for_dead_after(sites):
     lab = sites(changes={"dns": {"dead_after": "4s"}}).start()
     assert lab.berlin.agent.stop() == 0
@@ -117,6 +122,7 @@ def test_a_stopping_agent_hands_its_names_over_without_waiting_for_dead_after(si
     assert (answer.answer[0][0].address, answer.answer[0].ttl) == (lab.helsinki.address, 5)
 
 
+@pytest.mark.slow
 def test_a_crashed_balancer_is_replaced_and_answers_again(sites):
     lab = sites().start()
     with answers_of(*lab.sites) as said:
@@ -191,6 +197,7 @@ def test_the_key_is_replaced_in_steps_without_a_move(sites):
     assert state_of(lab.berlin, "helsinki") == "heard"
 
 
+@pytest.mark.slow
 def test_reloads_add_and_remove_the_zone_and_its_names(sites):
     lab = sites()
     for site in lab.sites:
@@ -225,6 +232,7 @@ def test_reloads_add_and_remove_the_zone_and_its_names(sites):
     lab.wait_for("berlin")
 
 
+@pytest.mark.slow
 def test_a_site_behind_nat_answers_with_its_public_address(sites):
     lab = sites()
     own, public = lab.berlin.address, "203.0.113.99"

@@ -196,6 +196,7 @@ def test_a_request_is_not_sent_again_after_the_lease(sites):
         assert client.recv(4096).startswith(b"HTTP/1.1 502")
 
 
+@pytest.mark.slow
 def test_clients_that_wait_for_a_new_balancer_are_served_under_the_lease(sites):
     lab = sites(when_split="majority", changes={"dns": {"dead_after": "4s"}}).start()
     victim = lab.berlin.agent.balancer

@@ -107,6 +107,7 @@ def test_256_names_move_by_one_command(sites):
     assert "afloat dns move --all berlin" in status and len(status.splitlines()) < 50
 
 
+@pytest.mark.slow
 def test_a_drained_site_has_no_name_left(sites):
     lab = sites(names={"www": {**MANUAL, "ttl": "2s"}, "shop": {"requires": [{"pool": "shop"}], "ttl": "2s"}})
     members, key = {site.agent.name: {"address": site.address, "site": site.name} for site in lab.sites}, keygen()

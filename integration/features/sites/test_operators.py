@@ -42,6 +42,7 @@ def test_setup_prints_records_that_work_and_checks_them(sites):
     assert values(lab.resolvers("bind")[0].resolve(lab.client, f"www.{PARENT}")) == [lab.berlin.address]
 
 
+@pytest.mark.slow
 def test_setup_names_what_is_wrong(sites):
     lab = sites().start()
     right = lab.delegation()

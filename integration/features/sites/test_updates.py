@@ -89,6 +89,7 @@ def test_a_wrong_key_is_shown_and_no_secret_is(sites, kind):
     wait_until(lambda: updates(lab.berlin)["fault"] is None, 10, "the end of the fault", 0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["bind", "knot"])
 def test_a_wrong_key_at_the_standby_shows_before_the_failover(sites, kind):
     lab = prepare(sites, kind, [], "line")
@@ -104,6 +105,7 @@ def test_a_wrong_key_at_the_standby_shows_before_the_failover(sites, kind):
     assert updates(lab.helsinki)["sent"] == 0
 
 
+@pytest.mark.slow
 def test_an_update_is_repeated_until_the_server_is_back(sites):
     lab = prepare(sites, "knot", [])
     lab.start(wait=False).wait_until_fit()

@@ -49,6 +49,7 @@ def start(steered: scenes.Make, servers: list[str]) -> Steered:
     return lab
 
 
+@pytest.mark.slow
 def test_members_use_the_vip_before_and_after_a_move(steered: scenes.Make) -> None:
     lab = start(steered, ["b1", "b2"])
     holder, [standby] = lab.holder(), lab.standbys()

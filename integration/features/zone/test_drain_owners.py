@@ -36,6 +36,7 @@ def wait_until_named(zone, code, server):
     wait_until(lambda: all(map(names, zone.agents)), 15, f"{code} on every member")
 
 
+@pytest.mark.slow
 def test_a_missed_deadline_is_named_and_a_forced_leave_finishes(zone):
     with long_request(zone, zone.add(2)) as server:
         assert "needs a deadline" in refused(server.afloat("leave", "--deadline", "none", "--on-deadline", "force"))
@@ -46,6 +47,7 @@ def test_a_missed_deadline_is_named_and_a_forced_leave_finishes(zone):
     zone.wait_for_state(server.name, None)
 
 
+@pytest.mark.slow
 def test_a_run_forces_its_drains_and_names_a_skipped_node(zone):
     n1, servers = zone["n1"], zone.add(3)
     with long_request(zone, servers) as server:

@@ -120,6 +120,7 @@ def test_a_join_without_an_agent_replaces_only_a_forgotten_key(zone):
     assert server.name in zone.rows() and server.key_file.read_bytes() != key
 
 
+@pytest.mark.slow
 def test_labels_move_servers_between_pools_and_choose_rows_in_pages(zone):
     a, b, c = zone.add(3)
     succeeded(zone["n3"].afloat("label", a.name, b.name, "--add", "other"))
@@ -162,6 +163,7 @@ def test_a_clone_is_refused_and_another_machine_discards_the_key(zone):
     zone.wait_for_answers([original])
 
 
+@pytest.mark.slow
 def test_a_server_with_listeners_of_its_own_runs_a_balancer(zone):
     server = zone.server()
     server.write('listeners: {own: {bind: ["*:90"], pool: own}}\npools: {own: {servers: {here: "127.0.0.1:8080"}}}\n')

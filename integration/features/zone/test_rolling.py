@@ -93,6 +93,7 @@ def test_drains_of_others_stay_and_only_root_runs_commands(n1):
     assert drained(n1) == ["s1", "s2"]
 
 
+@pytest.mark.slow
 def test_an_operators_drain_outlasts_the_run(zone, n1):
     rolling(n1, 0, "--node", "s1", "--detach", "--", "true")
     wait_until(lambda: drained(zone["n2"]), 10, "the run's drain")
@@ -142,6 +143,7 @@ def test_run_and_watcher_outlast_restarts_of_the_agent(n1, servers, tmp_path):
     wait_until(lambda: not variables.exists(), 10, "the removal of the environment")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variables", [{"TOKEN": "sesame"}, {"HOME": "/root", "LC_TIME": "C"}], ids=["token", "login"])
 def test_a_command_never_runs_without_the_variables_that_a_reboot_has_lost(n1, tmp_path, variables):
     command = [f"{n1.programs}/afloat", "rolling", "--socket", n1.socket, "--node", "s1", "--", "test", "-e", f"{tmp_path}/fixed"]
@@ -157,6 +159,7 @@ def test_a_command_never_runs_without_the_variables_that_a_reboot_has_lost(n1, t
         rolling(n1, 0, "--resume")
 
 
+@pytest.mark.slow
 def test_a_reload_sees_a_run_of_another_member_and_the_drains(n1, zone, servers):
     n2 = zone["n2"]
     assert "rolling run" not in succeeded(n2.afloat("reload", "--check"))

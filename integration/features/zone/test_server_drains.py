@@ -26,7 +26,7 @@ def servers(five, zone):
         succeeded(zone["n1"].afloat("undrain", drain["node"]))
 
 
-@pytest.mark.parametrize("place", ["n1", "n2", "n3", "s1"])
+@pytest.mark.parametrize("place", ["n1", pytest.param("n2", marks=pytest.mark.slow), pytest.param("n3", marks=pytest.mark.slow), "s1"])
 def test_a_drained_server_gets_no_request_of_any_pool_and_no_client_notices(zone, servers, place):
     with zone.traffic(80) as checked, zone.traffic(81) as unchecked, zone.traffic(82) as static:
         loads = (checked, unchecked, static)
@@ -91,6 +91,7 @@ def test_a_server_gives_no_orders_about_others(zone, servers):
         assert "can only manage itself" in refused(zone["s1"].afloat(*order))
 
 
+@pytest.mark.slow
 def test_silence_counts_in_pools_without_checks_and_checks_count_in_the_others(zone, servers):
     servers[4].kill()
     zone.wait_for_answers(servers[:4], port=81)
@@ -102,12 +103,14 @@ def test_silence_counts_in_pools_without_checks_and_checks_count_in_the_others(z
     servers[4].application.start()
 
 
+@pytest.mark.slow
 def test_of_many_drains_at_once_the_share_gets_through(zone, servers):
     with ThreadPoolExecutor(15) as threads:
         list(threads.map(lambda pair: pair[0].afloat("drain", pair[1].name, "--detach"), itertools.product(zone.agents, servers)))
     assert [len(ask(agent, "drains")) for agent in zone.agents] == [2, 2, 2]
 
 
+@pytest.mark.slow
 def test_a_restart_of_a_member_readmits_neither_a_dead_server_nor_a_drained_one(zone, servers):
     succeeded(zone["n3"].afloat("drain", "s4", "--detach"))
     servers[4].kill()
@@ -121,6 +124,7 @@ def test_a_restart_of_a_member_readmits_neither_a_dead_server_nor_a_drained_one(
     assert set(answers.split()) == {"s1", "s2", "s3"}
 
 
+@pytest.mark.slow
 def test_a_member_without_a_majority_drains_no_server(zone, servers):
     for name in ("n2", "n3"):
         zone[name].stop()
@@ -133,6 +137,7 @@ def test_a_member_without_a_majority_drains_no_server(zone, servers):
         zone.wait_for_core()
 
 
+@pytest.mark.slow
 def test_label_warns_of_a_typing_error_and_of_an_empty_pool(zone, servers):
     names = [server.name for server in servers]
     words = zone["n1"].afloat("label", *names, "--remove", "ap", "--remove", "app").stderr
@@ -140,6 +145,7 @@ def test_label_warns_of_a_typing_error_and_of_an_empty_pool(zone, servers):
     assert "had the label ap\n" in words and "pool app has no server left" in words
 
 
+@pytest.mark.slow
 def test_silence_does_not_empty_a_pool(zone, servers):
     others = [server.name for server in servers[:4]]
     succeeded(zone["n1"].afloat("label", *others, "--remove", "app"))
@@ -150,6 +156,7 @@ def test_silence_does_not_empty_a_pool(zone, servers):
     succeeded(zone["n1"].afloat("label", *others, "--add", "app"))
 
 
+@pytest.mark.slow
 def test_a_drain_sees_the_connections_of_a_label_that_was_removed(zone, servers):
     with zone.lan.client.connect(zone["n1"].host.address, 81) as client:
         stopped = [server.application.process for server in servers]
@@ -170,6 +177,7 @@ def test_a_drain_sees_the_connections_of_a_label_that_was_removed(zone, servers)
     succeeded(zone["n1"].afloat("label", name, "--add", "app"))
 
 
+@pytest.mark.slow
 def test_a_server_that_has_left_stays_out_of_pools_that_name_its_address(zone, servers):
     left = servers[0].afloat("leave")
     assert "has left" in succeeded(left) and "afloat server static/one ready" in left.stderr

@@ -13,6 +13,7 @@ from lab.zone import QUICK_CHECK, Application, ask, pool, refused, succeeded
 ZONE = {"pools": {"app": pool(), "all": f"{{servers: {{members: {{label: app, core: yes}}, port: 8080}}, check: {QUICK_CHECK}}}"}}
 
 
+@pytest.mark.slow
 def test_a_reload_refuses_a_busy_port_for_servers(zone):
     with zone["n1"].host.socket() as taken:
         taken.bind(("0.0.0.0", 7177))
@@ -22,6 +23,7 @@ def test_a_reload_refuses_a_busy_port_for_servers(zone):
     zone.reload()
 
 
+@pytest.mark.slow
 def test_a_join_waits_for_the_core_and_can_start_drained(zone):
     invitation, server = zone.invite("app"), zone.server()
     server.host.run("ip", "route", "add", "unreachable", "192.0.2.8/29")
@@ -37,6 +39,7 @@ def test_a_join_waits_for_the_core_and_can_start_drained(zone):
     zone.wait_for_answers([server])
 
 
+@pytest.mark.slow
 def test_a_pool_takes_the_members_beside_a_label(zone):
     (server,) = zone.add(1)
     application = Application(zone["n2"].host)
@@ -121,6 +124,7 @@ def test_one_of_two_servers_is_forgotten_unless_it_is_drained_or_still_serves(zo
     zone.reload()
 
 
+@pytest.mark.slow
 def test_a_reboot_does_not_end_an_operators_drain(zone):
     server, _ = zone.add(2)
     reboot, repair = ["--until-healthy", "--reason", "updates"], ["--reason", "bad RAM"]
@@ -133,6 +137,7 @@ def test_a_reboot_does_not_end_an_operators_drain(zone):
             succeeded(node.afloat("undrain"))
 
 
+@pytest.mark.slow
 def test_a_replacement_that_joins_drained_stays_drained(zone):
     old, _ = zone.add(2)
     succeeded(old.afloat("drain", "--until-healthy"))
