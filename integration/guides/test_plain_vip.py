@@ -59,6 +59,7 @@ def api_survives(world, server, endpoint):
     assert all("s_server" in fetch(world.client, "-k", f"https://{endpoint}/") for _ in range(4))
 
 
+@pytest.mark.slow
 def test_a_name_server(world, guide):
     world.boot_lan("n1", "n2")
     name_server_pair(world, guide, VIP)

@@ -5,6 +5,8 @@ import time
 
 import yaml
 
+import pytest
+
 from guides.clients import VIP, fetch, no_request_fails, status_of, wait_for_servers
 from guides.guide import FILE, shell
 from guides.world import settle
@@ -20,6 +22,7 @@ def without_profile(text):
     return yaml.safe_load(text)["cluster"] | {"profile": None}
 
 
+@pytest.mark.slow
 def test_the_tutorial(world, guide):
     n1, n2, n3 = world.boot_lan("n1", "n2", "n3")
     client = world.client

@@ -88,8 +88,8 @@ def left_to_proofs(areas: Sequence[Area]) -> dict[str, int]:
 
 
 def slow_tests(areas: Sequence[Area]) -> dict[str, int]:
-    """The number of test functions with the mark `slow` in each file that has some."""
-    counts = {file: (ROOT / file).read_text().count("\n@pytest.mark.slow\n") for area in areas for file in area.test_files()}
+    """The number of `slow` marks in each file that has some. A mark may belong to a test, a parameter or the whole file."""
+    counts = {file: (ROOT / file).read_text().count("pytest.mark.slow") for area in areas for file in area.test_files()}
     return {file: count for file, count in counts.items() if count}
 
 

@@ -142,6 +142,7 @@ def test_a_second_drain_is_refused_and_a_server_is_ordered_everywhere(cluster):
         wait_until(lambda: states(agent).get("n2") == "up", what=f"n2's server back on {agent.name}")
 
 
+@pytest.mark.slow
 def test_a_move_is_carried_out_by_the_holder_wherever_it_is_asked_for(cluster):
     holder, to, asked = roles(cluster)
     status, answer = call(asked, "/v1/move", {"vip": "web", "to": to.name})

@@ -38,6 +38,7 @@ def test_a_drill_of_a_healthy_cluster_fails_no_request(stage):
     assert holder.afloat("drill", "nothing").returncode == holder.afloat("drill", "--watch", "2h").returncode == 2
 
 
+@pytest.mark.slow
 def test_a_drill_finds_a_switch_that_drops_only_the_vip(stage):
     cluster = stage.cluster(nodes=2, backends=1)
     holder = cluster.holder()

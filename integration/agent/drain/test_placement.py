@@ -96,6 +96,7 @@ def test_a_standby_foresees_the_loss_of_a_server_that_only_the_holder_reaches(st
     assert "VIP web would have no holder" in refusal(standby, 1, "server", "app/b1", "maint")
 
 
+@pytest.mark.slow
 def test_no_command_leaves_a_strict_vip_without_a_holder_unless_forced(stage):
     cluster = stage.cluster(nodes=2, backends=2, vip_options={"requires": "[{pool: app, at_least: 2, strict: yes}]"})
     n1 = cluster["n1"]

@@ -5,6 +5,8 @@ import signal
 import time
 from pathlib import Path
 
+import pytest
+
 from lab import Probe, wait_until
 
 
@@ -56,6 +58,7 @@ def test_gains_and_losses_are_told_with_their_causes_and_the_output_is_logged(st
     assert changes(first)[3].startswith(f"web lost {first.name}"), changes(first)
 
 
+@pytest.mark.slow
 def test_the_next_agent_tells_of_a_loss_by_power_cut_once(stage):
     cluster = with_hook(stage, RECORD, nodes=2, heartbeat="100ms")
     first = cluster.holder()
@@ -71,6 +74,7 @@ def test_the_next_agent_tells_of_a_loss_by_power_cut_once(stage):
         assert [line.split()[1] for line in changes(first)] == ["gained", "lost"]
 
 
+@pytest.mark.slow
 def test_a_hook_that_hangs_delays_no_move(stage):
     cluster = with_hook(stage, RECORD + "; sleep 1000", nodes=2)
     first = cluster.holder()
@@ -91,6 +95,7 @@ def test_a_hook_that_hangs_delays_no_move(stage):
         assert "hook (gained): it was killed because the agent is stopping" in log.read()
 
 
+@pytest.mark.slow
 def test_a_failed_hook_is_a_condition_until_a_reload(stage):
     agent = with_hook(stage, "exit 7", first_line="# Such a file runs by /bin/sh.", nodes=1).agents[0]
     wait_until(lambda: "(gained): exit status 7" in agent.afloat("status").stdout, 20, "the condition", every=0.3)

@@ -167,6 +167,7 @@ def test_a_script_decides_with_rise_and_fall_and_its_words_are_shown(stage):
         assert len(runs.readlines()) > 5
 
 
+@pytest.mark.slow
 def test_a_script_that_hangs_costs_a_vip_but_no_election(stage):
     cluster = require(stage, "{script: @/check, every: 200ms, timeout: 300ms, fall: 2}", nodes=2)
     for agent in cluster.agents:
@@ -186,6 +187,7 @@ def test_a_script_that_hangs_costs_a_vip_but_no_election(stage):
     assert int(found or 0) == 0, "the script outlives its agent"
 
 
+@pytest.mark.slow
 def test_a_pool_without_servers_moves_the_vip(stage):
     """Only one node loses sight of the backends; its balancer itself is fine."""
     cluster = stage.cluster(nodes=2, backends=2, vip_options={"requires": "[balancer, {pool: app, at_least: 2}]"})
@@ -223,6 +225,7 @@ def test_a_required_pool_is_the_one_that_its_clients_are_switched_to(stage):
     wait_until(lambda: vip(first)["ineligible"] is None, 10, "the first node to be fit again")
 
 
+@pytest.mark.slow
 def test_an_interface_and_a_process(stage):
     name = f"afloat-{os.getpid() % 100000}"
     cluster = require(stage, f"{{interface: up0}}, {{process: {name}}}", nodes=2)
@@ -254,6 +257,7 @@ def test_an_interface_and_a_process(stage):
     assert len(cluster.holders()) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["missing", "plain"])
 def test_a_script_that_cannot_be_run_is_warned_of_before(stage, fault):
     cluster = require(stage, "{script: @/check}", nodes=1)

@@ -57,11 +57,13 @@ def test_a_virtual_machine_fails_over_quickly_unless_its_vip_may_lead_to_contain
     assert file and re.findall(r"profile: (\S+)", file) == profiles, errors
 
 
+@pytest.mark.slow
 def test_a_virtual_machine_without_the_kernel_gate_fails_over_slowly(init):
     _, errors, file = init("", "mount --bind /bin/true /usr/bin/systemd-detect-virt; setpriv --bounding-set=-bpf,-sys_admin")
     assert file and re.findall(r"profile: (\S+)", file) == ["vm"], errors
 
 
+@pytest.mark.slow
 def test_a_repetition_accepts_another_profile(host, init):
     first = init("", "mount --bind /bin/true /usr/bin/systemd-detect-virt;")[2]
     Path(host.directory, "saved").write_text(first)
@@ -81,6 +83,7 @@ def test_it_names_tls_and_loopback(host, init):
     assert "speaks TLS" in init("--app 8443 --servers api", named)[1]
 
 
+@pytest.mark.slow
 def test_it_names_a_program_that_would_not_serve_the_vip(host, init):
     host.start(sys.executable, "-c", SERVER, log="server.log")
     wait_until(lambda: ":2525" in host.run("ss", "-Hltn").stdout, 20, "the server")
@@ -93,6 +96,7 @@ def test_it_names_a_program_that_would_not_serve_the_vip(host, init):
     assert "one --vip" in init("--vip 192.0.2.101")[1]
 
 
+@pytest.mark.slow
 def test_it_recognises_a_cloud(init):
     status, errors, file = init("", IN_AWS)
     assert (status, file) == (3, None) and "AWS" in errors and "--reach private_ip" in errors

@@ -25,6 +25,7 @@ def unmet(agent):
     return [one["requirement"] for one in agent.query("vips")[0]["requires"] if not one["met"]]
 
 
+@pytest.mark.slow
 def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     standby = next(one for one in cluster.agents if one is not cluster.holder())
@@ -134,6 +135,7 @@ def test_a_standby_without_the_holders_listener_is_named(stage):
     wait_until(lambda: "has no listener on port 80" in reasons(holder), 30, "the lacking listener", every=0.3)
 
 
+@pytest.mark.slow
 def test_a_key_that_would_stop_the_next_start_is_named(stage):
     agent = stage.cluster(nodes=2, heartbeat="100ms").holder()
     for key in Path(agent.configuration).parent.glob("*.key"):

@@ -56,6 +56,7 @@ def test_a_wrong_clock_ranks_last_but_moves_no_holder_and_changes_no_invitation(
     assert cluster.holders() == [late]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [(), pytest.param(("--since", "1m"), marks=pytest.mark.slow)])
 def test_a_follower_prints_each_event_once_after_the_clock_is_set_back(stage, options):
     cluster = stage.cluster(nodes=1, heartbeat="200ms", start=False)

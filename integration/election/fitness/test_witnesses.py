@@ -98,6 +98,7 @@ def test_a_filter_in_the_switch_only_warns_while_no_client_is_seen_to_fail(stage
     assert cluster.holders() == [holder]
 
 
+@pytest.mark.slow
 def test_a_dropped_udp_port_moves_the_vip_only_once_clients_send_datagrams_there(stage):
     cluster = stage.cluster(nodes=2, heartbeat="200ms", vip_options={"requires": "[{port: 69/udp}]"}, start=False)
     first, second, client = (host.socket(socket.SOCK_DGRAM) for host in (*cluster.lan.nodes, cluster.lan.client))

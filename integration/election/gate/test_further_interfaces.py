@@ -169,6 +169,7 @@ def test_a_frozen_holder_serves_on_no_interface_and_forwards_as_a_standby(scene)
     assert not programs(host, "guests")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["move", "stop"])
 def test_only_the_flows_of_a_vip_that_has_left_lose_their_way_to_a_container(scene, how):
     cluster, holder, guest = scene
@@ -310,6 +311,7 @@ def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     assert programs(host, "guests"), "only a new interface gets time for its set-up"
 
 
+@pytest.mark.slow
 def test_an_address_that_is_borrowed_or_still_translated_is_not_delivered():
     frame = ethernet(Flow(GUEST, VIP).udp())
     with loaded() as gate:

@@ -146,6 +146,7 @@ def test_a_new_agent_takes_the_place_of_the_gate_that_an_earlier_one_left(stage)
     assert reaches(cluster.lan.client, cluster.vip)
 
 
+@pytest.mark.slow
 def test_other_programs_filters_stay_and_a_gate_that_was_cleared_away_comes_back(stage):
     cluster = stage.cluster(start=False)
     host = cluster.lan.nodes[0]
@@ -226,6 +227,7 @@ def test_a_gate_that_comes_and_goes_while_the_vip_is_held_shuts_nobody_out(stage
     assert reaches(cluster.lan.client, cluster.vip)
 
 
+@pytest.mark.slow
 def test_more_new_names_than_slots_are_free_are_all_behind_the_gate_in_the_end(stage):
     def names(prefix):
         return [f"  {prefix}{number}: {{addresses: [198.51.100.{number}/24]}}" for number in range(1, 141)]

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from lab import ArpWatch, Probe, wait_until
 
 
@@ -28,6 +30,7 @@ def test_move_to_each_node_in_turn(stage):
     wait_until(lambda: causes() == {"moved by an operator"}, 20, "the holder's cause, also on a member that has started since")
 
 
+@pytest.mark.slow
 def test_move_refuses_unknown_names_and_dead_nodes(stage):
     cluster = stage.cluster()
     holder = cluster.holder()

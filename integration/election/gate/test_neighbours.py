@@ -126,6 +126,7 @@ def test_tcx_serves_where_clsact_is_taken_but_only_an_agent_that_can_leave_it(st
     assert (fences(other), order(other.host)) == ({"web": "address-lifetime"}, "")
 
 
+@pytest.mark.slow
 def test_the_doctor_names_an_xdp_program(stage):
     cluster = stage.cluster(start=False, nodes=1)
     (agent,) = cluster.agents

@@ -25,6 +25,7 @@ def is_drained(agent):
     return agent.query("status")["drains"][0]["phase"] == "drained"
 
 
+@pytest.mark.slow
 def test_its_containers_reach_the_new_holder_and_keep_their_old_connections(stage):
     cluster, _ = echo_cluster(stage, timing={**SLOW, "clients": 2})
     first, second, _ = first_and_others(cluster)
@@ -46,6 +47,7 @@ def test_its_containers_reach_the_new_holder_and_keep_their_old_connections(stag
     assert new.asks("still") and "proto 175" not in first.host.run("ip", "rule").stdout
 
 
+@pytest.mark.slow
 def test_a_vip_on_an_interface_without_heartbeats_keeps_its_connections(stage):
     cluster, addresses = echo_cluster(stage, "both", {**SLOW, **PRIVATE}, interface="eth0")
     first, second, _ = first_and_others(cluster)

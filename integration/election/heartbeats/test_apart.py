@@ -76,6 +76,7 @@ def test_a_firewall_in_one_direction_is_critical_on_all_nodes_until_it_is_gone(c
     calm(cluster.agents)
 
 
+@pytest.mark.slow
 def test_a_key_that_was_replaced_in_place_is_refused_by_a_reload(cluster):
     agent = cluster["n2"]
     agent.write(cluster.configuration(), key=keygen())
@@ -86,6 +87,7 @@ def test_a_key_that_was_replaced_in_place_is_refused_by_a_reload(cluster):
     calm(cluster.agents)
 
 
+@pytest.mark.slow
 def test_an_old_key_that_others_have_dropped_is_refused_by_a_reload(cluster):
     new = keygen()
 

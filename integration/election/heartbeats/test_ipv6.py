@@ -73,6 +73,7 @@ def test_a_killed_elector_leaves_no_address_of_ipv6(stage):
     wait_until(lambda: (lambda one: one if one is not holder else None)(holder_of_both(cluster)), 10, "a successor")
 
 
+@pytest.mark.slow
 def test_an_address_of_ipv6_that_another_program_removes_is_put_back(stage):
     cluster = stage.cluster(nodes=1, ipv6=True, vip_options={"addresses": f'[{VIP}/24, "{VIP6}/64"]'})
     holder = wait_until(lambda: holder_of_both(cluster), 10, "both addresses")

@@ -46,6 +46,7 @@ def test_five_nodes_lose_two_one_after_the_other(stage):
                {agent.name for agent in alive}, 10, "agreement of the rest")
 
 
+@pytest.mark.slow
 @pytest.mark.quiet
 def test_a_calm_cluster_keeps_its_holder(stage):
     cluster = stage.cluster(heartbeat="10ms")

@@ -79,6 +79,7 @@ def test_a_duration_counts_from_when_the_node_may_hold_it_again(stage):
     wait_until(lambda: cluster.agreed() is cluster["n1"], 10, "agreement")
 
 
+@pytest.mark.slow
 def test_equal_priorities_keep_the_holder(stage):
     """Two files, as in the middle of a change: each of two nodes prefers itself, so both announce the same priority. The name
     decides who takes what nobody holds, and takes nothing from a holder."""

@@ -3,6 +3,8 @@ one."""
 
 import time
 
+import pytest
+
 from lab import wait_until
 
 
@@ -12,6 +14,7 @@ def links(agent):
     return {(one["name"], link["name"]): link for one in members for link in one["links"]}
 
 
+@pytest.mark.slow
 def test_the_matrix_is_known_everywhere_and_a_one_way_link_is_named(stage):
     cluster = stage.cluster()
     names = [agent.name for agent in cluster.agents]
@@ -39,6 +42,7 @@ def web(agent):
     return next((one for one in agent.query("vips") or [] if one["name"] == "web"), {})
 
 
+@pytest.mark.slow
 def test_a_holder_that_is_heard_by_others_only_is_named_with_who_says_so(stage):
     cluster = stage.cluster()
     first = cluster.holder()

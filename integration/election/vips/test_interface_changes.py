@@ -33,6 +33,7 @@ def test_another_hardware_address_is_announced_at_once_for_every_vip(stage, fami
         wait_until(lambda: client.neighbour(vip) == ADDRESS, 5, f"the client's knowledge of {vip}")
 
 
+@pytest.mark.slow
 def test_the_new_hardware_address_is_announced_in_a_burst(stage):
     cluster = stage.cluster(nodes=1)
     time.sleep(2)
@@ -53,6 +54,7 @@ def holders(cluster):
     return [agent for agent in cluster.agents if VIP in agent.host.run("ip", "-4", "-o", "addr", "show").stdout]
 
 
+@pytest.mark.slow
 def test_a_port_that_leaves_a_bridge_is_still_an_interface(stage):
     cluster = two_networks(stage)
     (holder,) = wait_until(lambda: holders(cluster) if len(holders(cluster)) == 1 else None, 20, "a holder")
@@ -67,6 +69,7 @@ def test_a_port_that_leaves_a_bridge_is_still_an_interface(stage):
     assert not events(holder, "eth1"), "nothing has gone and come back"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("interface", ["eth0", "eth1"])
 def test_an_interface_that_is_renamed_is_gone_and_status_says_so(stage, interface):
     cluster = two_networks(stage, nodes=3)

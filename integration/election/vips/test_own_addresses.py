@@ -78,6 +78,7 @@ def test_an_own_address_that_came_after_the_vip_stays_when_that_leaves(stage, wa
     assert reaches(other.host, own) and f"src {own}" in holder.host.run("ip", "route", "show", "198.51.100.0/24").stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("vip", [VIP, VIP6])
 def test_an_own_address_that_is_set_anew_harms_neither_itself_nor_the_vip(stage, vip):
     cluster = on_second_network(stage, vip=vip)
@@ -120,6 +121,7 @@ def test_an_own_ipv6_address_that_came_after_the_vip_keeps_its_route(stage):
     assert reaches(other.host, own6(holder.host)) and reaches(holder.host, VIP6)
 
 
+@pytest.mark.slow
 def test_a_node_that_lost_its_own_address_says_so(stage):
     cluster = stage.cluster(nodes=3)
     node = cluster["n3"]

@@ -99,6 +99,7 @@ def undo_with_open_listeners(stage, holder):
     assert ("undoing the adoption moved it to n1" in str(n2.query("events"))) == (holder == "n2")
 
 
+@pytest.mark.slow
 def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     undo_with_open_listeners(stage, holder="n1")
 

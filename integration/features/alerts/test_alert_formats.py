@@ -7,6 +7,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
+import pytest
+
 from lab import pki, wait_until
 from lab.agent import Agent
 from support.alert_receivers import SECRET, Webhook, listen
@@ -37,6 +39,7 @@ def test_alertmanager_has_a_problem_until_it_ends(stage, tmp_path):
     agent.stop()
 
 
+@pytest.mark.slow
 def test_alertmanager_gets_times_by_its_own_clock(stage):
     lan = stage.lan(nodes=1)
     with closing(Webhook(lan.client)) as hook:
@@ -66,6 +69,7 @@ def test_pagerduty_gets_each_event_once_despite_its_rate_limit(stage, tmp_path):
         agent.stop()
 
 
+@pytest.mark.slow
 def test_a_refusal_shows_its_reason_and_is_obeyed_until_a_test_arrives(stage):
     lan = stage.lan(nodes=1)
     with closing(Webhook(lan.client)) as hook:
@@ -82,6 +86,7 @@ def test_a_refusal_shows_its_reason_and_is_obeyed_until_a_test_arrives(stage):
         agent.stop()
 
 
+@pytest.mark.slow
 def test_a_login_uses_a_mechanism_that_takes_a_password(stage, tmp_path):
     lan = stage.lan(nodes=1)
     far, root = lan.client.address, pki.authority()
@@ -116,6 +121,7 @@ def test_a_login_uses_a_mechanism_that_takes_a_password(stage, tmp_path):
     agent.stop()
 
 
+@pytest.mark.slow
 def test_a_host_without_a_domain_greets_with_its_address(stage):
     host = stage.lan(nodes=1).nodes[0]
     with host.socket() as listener:

@@ -169,6 +169,7 @@ def test_refusals_change_nothing(members):
     assert cluster.have(cluster.text)
 
 
+@pytest.mark.slow
 def test_a_member_that_was_away_catches_up_and_keeps_its_hand_edit(members):
     cluster = members()
     cluster["n3"].stop()
@@ -227,6 +228,7 @@ def with_https(text):
     return text.replace("pools:", '  safe: {bind: ["*:443"], pool: app, tls: {certificates: certs}}\npools:')
 
 
+@pytest.mark.slow
 def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
     cluster = members(count=2)
     files = [cluster.file(name, "certs/site.pem") for name in ("n1", "n2")]

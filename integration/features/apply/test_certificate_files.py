@@ -16,6 +16,7 @@ def serves(agent, identity):
     return identity.serial in [int(row["serial"] or "0", 16) for row in ask(agent, "certificates") or []]
 
 
+@pytest.mark.slow
 def test_an_added_certificate_can_be_rolled_back_and_no_name_is_lost_unnoticed(members):
     cluster = members(count=2)
     text, site = with_https(cluster), pki.self_signed("example.org", "www.example.org")

@@ -131,6 +131,7 @@ def test_new_keys_keep_sticky_clients_and_end_invitations(members):
     assert cluster.lan.client.run("curl", "-s", "-b", jar, *[url] * 6).stdout == server * 6
 
 
+@pytest.mark.slow
 def test_no_member_is_invited_while_an_upgraded_listener_has_its_earlier_defaults(members):
     cluster = members(count=1)
     text = cluster.text.replace("pool: app}", "pool: app, forwarded: {trust: [192.0.2.9/32]}}")
@@ -166,6 +167,7 @@ def test_a_rotation_leaves_no_key_that_a_removed_member_knows(members):
         assert "n4" not in cluster.file("n2").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["192.0.2.77/24", "2001:db8::77/64"])
 def test_init_refuses_an_address_that_another_machine_has(members, address):
     cluster = members(count=1, spare=1)

@@ -51,6 +51,7 @@ def test_a_removed_user_stays_removed(members):
 
 
 
+@pytest.mark.slow
 def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
     cluster = members(count=1)
     write_users(cluster, "ann")

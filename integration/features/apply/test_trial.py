@@ -106,6 +106,7 @@ def test_a_trial_needs_the_holder(members):
     assert "n1 holds VIP web, but its agent is unreachable" in refused(cluster.apply(cluster.text + "# edited\n", on="n2"))
 
 
+@pytest.mark.slow
 def test_an_undo_restores_a_file_that_was_copied_to_all_members(members):
     cluster = members(count=2)
     page = cluster.text.replace("pool: app}", "pool: app, error_pages: {503: busy.html}}")

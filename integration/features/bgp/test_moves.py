@@ -31,6 +31,7 @@ def test_a_move_a_drain_and_a_stop_fail_no_request(routed, daemon):
     assert not any(name in holder.host.run("ip", "address").stdout for name in ("afloat0", VIP, VIP6))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("daemon", DAEMONS)
 def test_the_route_leaves_a_dead_elector_a_frozen_afloat_and_a_silent_host(routed, daemon):
     cluster = routed(daemon, bfd=500)

@@ -52,6 +52,7 @@ def test_a_service_leaves_a_leader_that_cannot_fetch_its_vip(in_cloud):
     assert "would lose its clients" in holder.afloat("move", "jobs", denied.name).stderr and fetch(cluster) == "ok"
 
 
+@pytest.mark.slow
 def test_the_survivor_of_two_moves_the_route_tables_that_still_exist(in_cloud):
     cluster = in_cloud("aws", "route_tables", nodes=2, start=False, vip_options={"reach": "{route_tables: [rtb-0dead, rtb-0a1]}"})
     holder = cluster.start().wait_for_cloud()

@@ -11,6 +11,7 @@ from lab.routed import frozen
 from lab.zone import succeeded
 
 
+@pytest.mark.slow
 def test_a_move_a_drain_and_a_stop_refuse_no_connection(in_cloud):
     cluster = in_cloud("hetzner", vip_options=PREFER, heartbeat="300ms")
     cloud, (first, second, third) = cluster.cloud, roles(cluster)

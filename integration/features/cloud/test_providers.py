@@ -176,6 +176,7 @@ def test_a_roles_key_is_kept_until_it_is_refused_or_nearly_expired(single):
     assert any(fetches_for_next_read() for _ in range(3))
 
 
+@pytest.mark.slow
 def test_a_proxy_gets_the_apis_requests_but_not_those_for_credentials(single):
     cluster, cloud, agent = single("aws", section={"endpoint": '"http://192.0.2.202:9"'})
     agent.start("env", "no_proxy=", "NO_PROXY=", f"http_proxy={cloud.url}")
@@ -193,6 +194,7 @@ def test_an_api_with_an_untrusted_certificate_is_refused(single):
     wait_for_words(agent, "self-signed certificate")
 
 
+@pytest.mark.slow
 def test_a_token_file_is_read_for_each_call(single):
     cluster, cloud, agent = single("digitalocean")
     Path(agent.directory, "cloud.token").chmod(0o644)

@@ -41,6 +41,7 @@ def test_two_domains_get_certificates_and_a_foreign_value_stays(hosted, kind):
     assert host.secret not in Path(agent.log).read_text() + Path(agent.directory, "state/acme/challenges.json").read_text()
 
 
+@pytest.mark.slow
 def test_a_challenge_never_hides_a_host_from_its_wildcard(hosted):
     lab, host = hosted(Cloudflare, nodes={"berlin": 1})
     site, name = lab.berlin, f"git.{PARENT}"

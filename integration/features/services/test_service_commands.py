@@ -84,6 +84,7 @@ def test_a_move_takes_service_and_vip_along(queue):
     assert again.returncode == 1 and "leads queue already" in again.stderr
 
 
+@pytest.mark.slow
 def test_a_paused_service_stays_until_it_is_resumed(queue):
     first = leader(queue)
     other = next(one for one in queue.agents if one is not first)
@@ -126,6 +127,7 @@ def test_a_move_to_a_node_where_the_service_does_not_start_fails_and_says_why(qu
     wait_until(lambda: leader(queue) not in (None, other), 20, "a leader elsewhere")
 
 
+@pytest.mark.slow
 def test_a_pause_outlasts_a_restart_of_every_agent(queue):
     leader(queue).afloat("pause", "queue")
     queue.stop()

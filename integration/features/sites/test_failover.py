@@ -63,10 +63,12 @@ def fails_over_and_back(lab, fault, repair, linger=0):
     assert [site.says("sticky") for site in lab.sites] == ["helsinki", "helsinki"]
 
 
+@pytest.mark.slow
 def test_names_return_after_the_application_has_failed(lab):
     fails_over_and_back(lab, lab.berlin.application.stop, lab.berlin.application.start)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("linger", [0.5, 1.5], ids=["short", "long"])
 def test_names_return_after_a_pulled_uplink(lab, linger):
     fails_over_and_back(lab, lambda: lab.pull_uplink("berlin"), lambda: lab.plug_uplink("berlin"), linger)
@@ -148,6 +150,7 @@ def test_questions_go_to_tcp_while_a_sign_of_life_is_late(sites):
     assert values(lab.helsinki.ask(tcp=True)) == [lab.helsinki.address]
 
 
+@pytest.mark.slow
 def test_the_last_resort_is_the_answer_while_no_site_is_fit(sites):
     names = {"www": {"last_resort": STATIC}, "copy": {"last_resort": ["192.0.2.60", "2001:db8:5::60"]}, "plain": {}}
     lab = sites(names=names).start()

@@ -84,6 +84,7 @@ def test_the_routers_own_port_does_not_pass_for_a_forward_and_a_wrong_lookup_is_
     assert record(lab) == [lab.berlin.address]
 
 
+@pytest.mark.slow
 def test_a_home_site_with_the_wrong_key_leaves_the_records_to_a_healthy_vps(homes):
     lab = homes()
     home = lab.home
@@ -184,6 +185,7 @@ def test_without_the_vps_an_address_is_reported_as_unconfirmed_until_a_program_l
     assert "no other site confirms" not in home.agent.afloat("status").stdout
 
 
+@pytest.mark.slow
 def test_a_home_site_that_clients_cannot_reach_is_unhealthy_and_never_published(homes):
     lab = homes()
     lab.settings["dns"]["names"]["www"]["prefer"] = ["home", "berlin"]

@@ -78,6 +78,7 @@ def test_a_planned_move_fails_no_request(sites, when_split, name, nodes):
     assert "already at berlin" in move(agent, "www", "berlin")
 
 
+@pytest.mark.slow
 def test_a_name_that_is_renamed_over_a_restart_keeps_its_site(sites):
     lab = sites(names={"www": MANUAL}, changes=PATIENT).start()
     wait_for_ok(lab)

@@ -26,6 +26,7 @@ def records_in(text):
     return re.findall(r"(?m)^\s*(\S+\.\s+\d+\s+IN\s+\S+\s+\S+)\s*$", text)
 
 
+@pytest.mark.slow
 def test_setup_prints_records_that_work_and_checks_them(sites):
     lab = sites(names={"www": {"bare": PARENT}})
     lab.berlin.write()
@@ -62,6 +63,7 @@ def test_setup_names_what_is_wrong(sites):
     assert code == 1 and any("helsinki" in line for line in text.splitlines() if not records_in(line)), text
 
 
+@pytest.mark.slow
 def test_afloat_dns_gives_the_reason_of_each_answer(sites):
     lab = sites(names={"www": {"failback": "10m", "last_resort": "192.0.2.60"}}).start()
     agent = lab.berlin.agent

@@ -3,6 +3,8 @@
 import time
 from pathlib import Path
 
+import pytest
+
 from lab import pki, wait_until
 
 
@@ -23,6 +25,7 @@ def test_a_name_stays_at_the_standby_over_restarts_of_either_site_or_both(sites)
         lab.wait_for("helsinki")
 
 
+@pytest.mark.slow
 def test_a_restart_sends_no_client_to_a_site_without_the_certificate(sites):
     lab = sites(changes={"listeners": {"web": {"bind": ["*:80", "*:443"], "tls": {"certificates": "site.pem"}}}})
     berlin, helsinki, root = lab.berlin, lab.helsinki, pki.authority()
@@ -52,6 +55,7 @@ def test_a_restart_sends_no_client_to_a_site_without_the_certificate(sites):
     wait_until(lambda: helsinki.health() == 200, 10, "a healthy standby", 0.1)
 
 
+@pytest.mark.slow
 def test_a_site_without_its_required_file_answers_503_when_the_other_is_gone(sites, tmp_path):
     serving = Path(tmp_path, "serving")
     serving.touch()

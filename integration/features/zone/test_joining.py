@@ -76,6 +76,7 @@ def test_bad_invitations_and_taken_names_are_refused_with_their_cause(zone):
     succeeded(server.join(good))
 
 
+@pytest.mark.slow
 def test_a_server_leaves_under_load_and_its_running_agent_joins_again(zone):
     leaving, staying = zone.add(2)
     with zone.traffic() as traffic:
@@ -109,6 +110,7 @@ def test_forget_voids_the_key_and_clears_the_orders(zone):
     assert "no server" in refused(zone["n1"].afloat("forget", "nobody"))
 
 
+@pytest.mark.slow
 def test_a_join_without_an_agent_replaces_only_a_forgotten_key(zone):
     server, invitation = zone.server(), zone.invite("app")
     succeeded(server.join(invitation))

@@ -2,10 +2,13 @@
 
 from pathlib import Path
 
+import pytest
+
 from lab import executables, wait_until
 from lab.zone import Zone, pool, refused, succeeded
 
 
+@pytest.mark.slow
 def test_a_server_finds_a_moved_core_by_the_name_that_it_joined_by():
     with Zone(nodes=1, pools={"app": pool()}) as zone:
         core, server = zone.start().agents[0], zone.server()
@@ -25,6 +28,7 @@ def test_a_server_finds_a_moved_core_by_the_name_that_it_joined_by():
                    every=0.3)
 
 
+@pytest.mark.slow
 def test_a_reload_takes_the_last_server_from_a_pool_only_by_force():
     with Zone(nodes=2, pools={"app": pool()}) as zone:
         zone.start().add(1)
@@ -38,6 +42,7 @@ def test_a_reload_takes_the_last_server_from_a_pool_only_by_force():
         assert "warning: pool app would have no server" in succeeded(zone["n1"].afloat("reload"))
 
 
+@pytest.mark.slow
 def test_a_strict_vip_loses_its_servers_only_by_force():
     with Zone(nodes=1) as zone:
         server, _ = zone.start().add(2)
@@ -55,6 +60,7 @@ def test_a_strict_vip_loses_its_servers_only_by_force():
         wait_until(lambda: not zone.holders(), 20, "the release of the VIP")
 
 
+@pytest.mark.slow
 def test_a_run_warns_of_a_requirement_that_is_slower_than_its_timeout():
     with Zone(nodes=2, vip_options={"requires": "[{script: /bin/true, every: 20s, rise: 1}]"}) as zone:
         n1 = zone.start().agents[0]

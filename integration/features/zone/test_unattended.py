@@ -51,6 +51,7 @@ def test_a_pool_takes_the_members_beside_a_label(zone):
     application.stop()
 
 
+@pytest.mark.slow
 def test_a_new_installation_replaces_an_unreachable_server_once(zone):
     (old,) = zone.add(1)
     invitation, new = zone.invite(options=["--replace", old.name]), zone.server()

@@ -231,6 +231,7 @@ def test_thousands_of_slow_clients_cost_little_memory(kind):
         assert balancer.status["listeners"][0]["connections"] == 0
 
 
+@pytest.mark.slow
 def test_a_flood_of_pipelined_requests_is_served_in_order_and_not_hoarded():
     count = 20_000
     with Balancer([listener("web", ["127.0.0.1:0"], "app")], [pool("app", [server("s", http_backend("s").at)])]) as b:
@@ -245,6 +246,7 @@ def test_a_flood_of_pipelined_requests_is_served_in_order_and_not_hoarded():
         assert b.rss() - before < 4 << 20
 
 
+@pytest.mark.slow
 def test_a_flood_of_refused_pipelined_requests_is_answered_without_hoarding():
     with Balancer([listener("web", ["127.0.0.1:0"], "app")], [pool("app", [])]) as b, Client(b.port) as client:
         before = b.rss()
@@ -274,6 +276,7 @@ def test_a_flood_of_interim_answers_is_a_502():
         assert b.rss() - before < 4 << 20
 
 
+@pytest.mark.slow
 def test_a_long_job_may_send_any_number_of_interim_answers():
     def handler(connection, _):
         Reader(connection).head()
@@ -288,6 +291,7 @@ def test_a_long_job_may_send_any_number_of_interim_answers():
         assert client.get()[0] == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "answer"), [("GET / HTTP/1.1", 503), ("OPTIONS * HTTP/1.1\r\nMax-Forwards: 0", 200)]
 )

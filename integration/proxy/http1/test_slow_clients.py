@@ -3,6 +3,8 @@
 import resource
 import time
 
+import pytest
+
 from lab import wait_until
 from support.proxy.peers import plain, request_loop
 
@@ -21,6 +23,7 @@ def room_for(count):
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, count + 1000) if hard > 0 else count, hard))
 
 
+@pytest.mark.slow
 def test_two_thousand_slow_heads_are_bounded_in_memory_and_time(lone):
     room_for(SLOW_CLIENTS)
     dial, _, agent = lone(plain(), listener="timeouts: {request_head: 6s}")

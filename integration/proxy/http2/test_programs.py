@@ -109,6 +109,7 @@ def test_nghttpds_trailers_reach_the_client(site):
     assert dial(site).ask("/nghttpd/small", fields=[("te", "trailers")]).trailers == [("x-sum", "abc")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", SERVERS)
 @pytest.mark.parametrize("options", [["-m", "32"], ["--h1"]], ids=["h2", "http1"])
 def test_h2load_loses_no_request(site, server, options):
@@ -116,6 +117,7 @@ def test_h2load_loses_no_request(site, server, options):
     assert "2400 succeeded, 0 failed" in output and "2400 2xx" in output and "(240000) data" in output, output
 
 
+@pytest.mark.slow
 def test_chromium_loads_a_page_and_opens_a_websocket_on_its_connection(site):
     page = browser.Browser(site.lan.client, reaches=site.address, name=NAME)
     page.value("location = arguments[0]", f"https://{NAME}/nghttpd/page.html")

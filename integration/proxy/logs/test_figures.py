@@ -100,6 +100,7 @@ def lines(path):
         return [json.loads(line) for line in file.read().splitlines()]
 
 
+@pytest.mark.slow
 def test_figures_are_what_wrk_counted(front):
     one = front("{to: LOG, format: json}")
     address = one.lan.nodes[0].address
@@ -135,6 +136,7 @@ def test_figures_are_what_wrk_counted(front):
     assert after.of("verdict", verdict="OK") == 1 and after.of("process_up", process="balancer") == 1
 
 
+@pytest.mark.slow
 def test_top_and_pools_show_what_passes(front):
     one = front()
     address = one.lan.nodes[0].address

@@ -64,6 +64,7 @@ def test_errors_that_spare_the_start_page_eject_only_with_the_setting_that_the_s
     assert (sites[0].failed, sites[0].total) == (100, 100) and sites[1].failed < 30
 
 
+@pytest.mark.slow
 def test_cancelled_downloads_are_not_held_against_their_server(stage):
     host, site = stage.lan(nodes=1).nodes[0], Site(Cell("cancelled-downloads", "backup"))
 

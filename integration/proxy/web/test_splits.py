@@ -89,6 +89,7 @@ pools:
     assert get(fresh.connect(82), "/sale/50%")[1] == b"app"
 
 
+@pytest.mark.slow
 def test_a_canary_that_passes_its_check_and_fails_requests_is_ejected(fresh):
     fresh.serve(8080, plain(b"app"))
     fresh.serve(8081, lambda _, wire: wire.close())
@@ -103,6 +104,7 @@ pools:
     wait_until(lambda: fresh.agent.query("status")["verdict"] == "DEGRADED", 10, "the ejection")
 
 
+@pytest.mark.slow
 def test_a_failing_canary_that_is_too_large_to_eject_degrades_the_status(fresh):
     fresh.serve(8080, plain(b"app"))
     fresh.serve(8081, lambda _, wire: wire.close())
@@ -117,6 +119,7 @@ pools:
     wait_until(lambda: "DEGRADED: server canary/s1 fails requests" in fresh.agent.afloat("status").stdout, 10, "the condition")
 
 
+@pytest.mark.slow
 def test_a_drained_side_keeps_its_sticky_clients_and_hands_on_its_queue(fresh):
     fresh.serve(8080, plain(b"app"))
     fresh.listen(8081)
@@ -141,6 +144,7 @@ pools:
     assert fresh.accept(8081).head().first.startswith("GET /own")
 
 
+@pytest.mark.slow
 def test_balance_first_fills_servers_in_order_and_a_group_hashes_alike(fresh):
     fresh.listen(8090, 8091)
     for port in (8080, 8081):

@@ -20,11 +20,13 @@ def test_lintian_finds_no_error_and_the_package_is_small(package):
     assert int(run("dpkg-deb", "--field", package, "Installed-Size")) * 1024 <= 100e6
 
 
+@pytest.mark.slow
 def test_it_ships_the_schema_for_editors(package, tmp_path):
     run("dpkg-deb", "--extract", package, tmp_path)
     assert (tmp_path / "usr/share/afloat/afloat.schema.json").read_text() == (ROOT / "packaging/afloat.schema.json").read_text()
 
 
+@pytest.mark.slow
 def test_its_notices_name_every_resolved_package_with_its_version(package, tmp_path):
     run("dpkg-deb", "--extract", package, tmp_path)
     (notices,) = (tmp_path / "usr/share/doc/afloat").glob("NOTICES*")
@@ -33,6 +35,7 @@ def test_its_notices_name_every_resolved_package_with_its_version(package, tmp_p
     assert pins and {name.lower(): version for name, version in named} == {pin["identity"]: pin["state"]["version"] for pin in pins}
 
 
+@pytest.mark.slow
 def test_every_command_has_a_manual_page_and_completions(package, tmp_path):
     run("dpkg-deb", "--extract", package, tmp_path)
     help_ = json.loads(run(f"{executables()}/afloat", "--experimental-dump-help"))["command"]
