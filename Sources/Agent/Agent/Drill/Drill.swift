@@ -33,7 +33,7 @@ struct Drill: ClusterReading, Sendable {
   private static let returnTime: TimeSpan = .seconds(30)
   /// A former holder cannot probe the VIP until its address or its route is gone.
   private static let baselineAttempts: Int = 15
-  /// A member's grades follow the start of a trial within so many intervals.
+  /// A member's grades and report follow the start of a trial within so many intervals.
   private static let trialPolls: Int = 20
 
   let cluster: Cluster
@@ -145,9 +145,12 @@ struct Drill: ClusterReading, Sendable {
       peers.send(NetworkMonitor.Message.hookTrial(vip: vip.name), to: member)
     }
     let group: [String] = plan.cluster.vips.moving(with: vip.name).map(\.name)
-    for _ in 0..<Self.trialPolls where group.contains(where: { badChecks(of: member, for: $0) == .ports }) {
-      try? await Task.sleep(for: Self.interval)
+    // The grades come by heartbeat, and the report that the preflight reads may come later.
+    var isClosed: Bool {
+      cluster.state.networkFaults.closedPorts[member] != nil
+        || group.contains { badChecks(of: member, for: $0) == .ports }
     }
+    for _ in 0..<Self.trialPolls where isClosed { try? await Task.sleep(for: Self.interval) }
   }
 
   /// `afloat move` only warns of these.
