@@ -15,7 +15,7 @@ from support.proxy.tls_peers import get
 
 VISITOR, NEIGHBOUR = "203.0.113.7", "203.0.113.8"
 CONFIGURATION = """listeners:
-  web: {{bind: ["*:80", {{address: "*:81", proxy_protocol: yes}}], pool: app, http2: yes, forwarded: {{trust: [{trust}]}}}}
+  web: {{bind: ["*:80", {{address: "*:81", proxy_protocol: yes}}], pool: app, http2: yes, forwarded: {{trust: [{trust}/32]}}}}
   raw: {{bind: ["*:82"], mode: tcp, pool: app}}
 pools:
   app: {{servers: {{b1: "{server}"}}, check: none}}
