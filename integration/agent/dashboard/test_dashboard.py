@@ -67,7 +67,8 @@ def begin(page, title):
 
 
 def requests_by_step(agent):
-    return {point["time"]: point["requests"] for point in local_api.get(agent.socket, "traffic", timeout=10)["points"] if point["requests"]}
+    traffic = local_api.get(agent.socket, "traffic", timeout=10) or {"points": []}
+    return {point["time"]: point["requests"] for point in traffic["points"] if point["requests"]}
 
 
 def confirm(page, verb, outcome, ready="Preflight passed"):

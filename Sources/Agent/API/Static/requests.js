@@ -17,12 +17,12 @@ function gaps({ value, hasFailed }) {
   ];
 }
 
-function errorRow(page, { id, time, node, kind, client, listener, route, pool, servers, method, path, status, end, times_ms }) {
+function errorRow({ id, time, node, kind, client, listener, route, pool, servers, method, path, status, cause, end, times_ms }) {
   const target = [listener, route && `route ${route}`, pool && [pool, servers.at(-1)?.server].filter(Boolean).join("/")];
   const cells = [
     nameCell(`${time.slice(11, 19)} on ${node}`, id),
     [kind === "slow" ? mark("warn", "slow") : mark("bad", status ?? "failed"), note(milliseconds(times_ms.total))],
-    [path && h("div", `${method ?? ""} ${path}`), note(`${client} → ${target.filter(Boolean).join(" → ")}`), note(end)],
+    [path && `${method ?? ""} ${path}`, note(`${client} → ${target.filter(Boolean).join(" → ")}`), cause !== "complete" && note(end)],
   ];
   return { key: `${node} ${id} ${time}`, cells };
 }
@@ -35,7 +35,7 @@ export function errorsView(page) {
   const [shown, more] = firstOf(page, "errors", matching(page, SEARCH, all, text), FIRST_ROWS);
   const empty = all.length > 0 ? "No listed request matches." : "No failed or slow request is recorded.";
   return card("errors", "Recent errors", all.length > 0 && searchField(page, SEARCH),
-    table(["Time and ID", "Result", "Request"], shown.map((one) => errorRow(page, one))) || errors.value && h("p", empty),
+    table(["Time and ID", "Result", "Request"], shown.map(errorRow)) || errors.value && h("p", empty),
     more, gaps(errors));
 }
 
