@@ -53,7 +53,8 @@ def test_a_long_list_is_no_dearer_and_a_drain_works_after_100_000_blocks(stage: 
         assert block_all(first, numbers, 3_600) == {200}
         return (sum(map(cpu_nanoseconds, pids)) - before) / len(numbers) / 1e6
 
-    assert block_all(first, range(LIMIT, 100_000), 2) == {200}
+    for start in range(LIMIT, 100_000, 1_000):
+        assert block_all(first, range(start, start + 1_000), 2) == {200}
     wait_until(lambda: total(first) == total(second) == 0, 20, "the expiry", every=0.5)
     early, _, late = cost(range(500)), cost(range(500, LIMIT - 500)), cost(range(LIMIT - 500, LIMIT))
     print(f"CPU of a block on two members: {early:.2f} ms in a short list, {late:.2f} ms in a full one")
