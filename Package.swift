@@ -79,11 +79,21 @@ func module(
     swiftSettings: swift + (inlined ? [flags] : []) + optimized.settings, plugins: plugins)
 }
 
+/// Without the runtime's function for a property of Unicode characters, the linker drops that property's table.
+func withoutUnicode(_ properties: [String]) -> [String] {
+  properties.flatMap { ["--wrap=_swift_stdlib_get\($0)", "--defsym=__wrap__swift_stdlib_get\($0)=0"] }
+}
+
+/// Folding identical functions would confuse comparisons of key paths, and the agent's children have none.
+/// Only Swift's regular expressions ask for these properties, and the children do not link them.
+let leanChild: [String] =
+  ["--icf=all", "-O2"] + withoutUnicode(["Age", "NameAlias", "Script", "ScriptExtensions", "WordBreakProperty"])
+
 func program(_ name: String, _ dependencies: [Target.Dependency], linking options: [String] = []) -> Target {
   // The static runtime has the linker export every symbol, and so keep code that nothing calls: megabytes in the package.
   let unexported = ["--no-export-dynamic"]
-  // Nothing asks for the name of a Unicode character. Without this function, the linker drops the table of half a megabyte.
-  let nameless = ["--wrap=_swift_stdlib_getScalarName", "--defsym=__wrap__swift_stdlib_getScalarName=0"]
+  // Nothing asks for the name of a Unicode character, and that table has half a megabyte.
+  let nameless = withoutUnicode(["ScalarName"])
   let flags = (unexported + nameless + options).flatMap { ["-Xlinker", $0] }
   let lean = LinkerSetting.unsafeFlags(flags, .when(configuration: .release))
   return .executableTarget(name: name, dependencies: dependencies, swiftSettings: swift, linkerSettings: [lean])
@@ -182,8 +192,8 @@ let targets: [[Target]] = [
       module("ProxyProtocol", ["Primitives"]),
       module("Routing", ["Primitives", "HTTP1", "Patterns", "Templates"], optimized: .byFunction),
       module("Compression", ["CCodecs", "HTTP1"]),
-      module("Cache", ["HTTP1", "Primitives", "Routing"], optimized: .byFunction),
-      module("Passwords", ["CPasswords", "Kernel", "Primitives"]),
+      module("Cache", ["HTTP1", "Primitives", "Routing"], optimized: .forSize),
+      module("Passwords", ["CPasswords", "Kernel", "Primitives"], optimized: .forSize),
       module("HTTP2", ["CNGHTTP2", "HTTP1"], optimized: .byFunction),
       module(
         "Probes",
@@ -524,9 +534,8 @@ let targets: [[Target]] = [
           "BlocksFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ] + indirectProducts),
-      // Folding identical functions makes these smaller. It would confuse comparisons of key paths, and these two have none.
-      program("afloat-elector", ["Elector"], linking: ["--icf=all"]),
-      program("afloat-balancer", ["Balancer"], linking: ["--icf=all"]),
+      program("afloat-elector", ["Elector"], linking: leanChild),
+      program("afloat-balancer", ["Balancer"], linking: leanChild),
       program("afloat-sim", ["Simulator", "Cloud", "ClusterNode", "FirewallRules", "Services", "Primitives"]),
       tests("TidyTests", []),
       tests(
