@@ -131,7 +131,8 @@ import Testing
     #expect(
       sources.status.reasons == ["VIP web has no holder, and this node is not eligible: the balancer is not ready"])
     sources.view.elector!.vips[0].isHeldByDeafMember = true
-    #expect(sources.status.reasons == ["VIP web is held by a member that receives no heartbeats from \(sources.node)"])
+    let reason = "VIP web has a holder, but heartbeats do not pass both ways between it and \(sources.node)"
+    #expect(sources.status.reasons == [reason])
   }
 
   @Test func `a holder that is known from another member only degrades, and is not said to hold what it should not`()

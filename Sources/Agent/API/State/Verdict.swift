@@ -60,7 +60,7 @@ struct Verdict {
       if elector.vips.contains(where: { $0.name == vip.name && $0.isHeldByDeafMember }) {
         add(
           .vipHolderUnreachable, .vip(vip.name),
-          "VIP \(vip.name) is held by a member that receives no heartbeats from \(sources.node)",
+          "VIP \(vip.name) has a holder, but heartbeats do not pass both ways between it and \(sources.node)",
           nodes: [sources.node.text])
         continue
       }
