@@ -229,23 +229,23 @@ def test_a_client_that_goes_away_frees_its_server(leave):
     def handler(connection, _):
         Reader(connection).head()
         connection.settimeout(8)
-        started = time.monotonic()
         try:
             connection.recv(1)
         except ConnectionResetError:
             pass
-        ended.append(time.monotonic() - started)
+        ended.append(time.monotonic())
 
     with front(Backend(handler)) as balancer:
         client = Client(balancer.port)
         client.send("GET / HTTP/1.1\r\nHost: t\r\n\r\n")
         time.sleep(0.1)
         assert balancer.fresh_status()["pools"][0]["servers"][0]["connections"] == 1
+        left = time.monotonic()
         getattr(client, leave)()
-        deadline = time.monotonic() + 5
+        deadline = left + 5
         while not ended and time.monotonic() < deadline:
             time.sleep(0.05)
-        assert ended and ended[0] < 3
+        assert ended and 0 < ended[0] - left < 2.4
         assert balancer.fresh_status()["pools"][0]["servers"][0]["connections"] == 0
 
 

@@ -43,6 +43,7 @@ COMMANDS = [
     "events", "drain n2", "undrain n2 --rebalance", "move web n3", "pause job", "resume job", "server app/s1 drain",
     "server app/s1 ready", "switch page next", "reload", "reload --all", "config list", "config show", "invite --label app", "check",
     "cache", "cache purge", "drill web --watch 1s", "risk-table",
+    "errors", "top --clients --once", "block 203.0.113.9", "blocks", "unblock 203.0.113.9",
     "keygen", "version", "agent --check", "import --help", "init --help", "apply --watch 1s", "invite --member", "key rotate",
 ]
 ELSEWHERE = {"join", "leave", "forget", "label", "adopt", "service", "recover", "dns", "cloud", "bgp", "direct", "help"}
