@@ -13,8 +13,8 @@ struct TopCommand: ParsableCommand {
       All rates and times cover the last interval. P50, P90 and P99 are the times
       from a request to the first byte of its response. Ctrl-C exits.
       A narrow terminal shows the most important columns; a pipe gets all of them.
-      --clients counts requests and TCP connections of the last 10 to 20 seconds, also
-      refused ones. Under load, its numbers are estimates.
+      --clients counts requests and TCP connections of the last 10 to 20 seconds,
+      also refused ones. Under load, its numbers are estimates.
       """)
 
   @OptionGroup var connection: ConnectionOptions
