@@ -6,7 +6,11 @@ from guides.world import settle
 from lab import pki, wait_until
 
 PAGE = "guides/dashboard.md"
-NOT_RUN = dict.fromkeys(("afloat status", "afloat errors", "afloat top --clients"), "the sentence compares the page with this command")
+NOT_RUN = {
+    "afloat status": "the sentence compares the page with this command",
+    "afloat errors": "the sentence compares the page with this command",
+    "afloat top --clients": "the sentence compares the page with this command",
+}
 
 
 def test_the_guide_for_the_dashboard(world, guide):

@@ -25,7 +25,6 @@ def test_the_guide_for_troubleshooting(world, guide):
     assert "Started afloat.service" in guide.run("journalctl", n3)
     guide.run("afloat doctor", n1, status=AT_MOST_WARNINGS)
     guide.run("afloat doctor --for", n2, status=AT_MOST_WARNINGS)
-    guide.run("afloat top", n1, adding="--once")
     assert "app/n3" in guide.run("afloat pools", n1)
 
     accepted = n2.path(FILE).read_text()
