@@ -140,6 +140,7 @@ def force(agent, node):
     return done.stdout
 
 
+@pytest.mark.slow
 def test_a_forced_drain_resets_the_clients_that_are_left_behind_the_gate(stage):
     cluster, holder, servers, clients = dripping(stage)
     other = next(agent for agent in cluster.agents if agent is not holder)

@@ -47,6 +47,7 @@ def test_a_hanging_elector_is_replaced(stage):
     wait_until(lambda: holder.elector not in (None, first), 15, "a new elector")
 
 
+@pytest.mark.slow
 def test_sigkill_of_the_balancer_hands_over_and_it_comes_back_on_its_listeners(stage):
     cluster = stage.cluster(backends=2)
     holder = cluster.holder()
@@ -79,6 +80,7 @@ def test_sigkill_of_the_agent_ends_its_children_and_hands_over(stage):
     wait_until(lambda: holder.holder() == successor.name, 20, "the agent back in the cluster")
 
 
+@pytest.mark.slow
 def test_sigterm_hands_over_before_it_ends(stage):
     cluster = stage.cluster(backends=2)
     holder = cluster.holder()

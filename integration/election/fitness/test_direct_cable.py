@@ -28,6 +28,7 @@ def pull(cluster, *agents):
         agent.host.run("ip", "addr", "flush", "dev", "eth1")
 
 
+@pytest.mark.slow
 def test_one_member_serves_without_the_cable_and_the_other_takes_over(stage):
     cluster, *agents = pair(stage)
     pull(cluster, *reversed(agents))

@@ -61,6 +61,7 @@ def assert_never_two(watch, old, new, since):
     assert last < first, f"the old holder answered {1000 * (last - first):.3f} ms after the new one had begun"
 
 
+@pytest.mark.slow
 def test_every_vip_is_behind_the_gate_and_says_so(stage):
     cluster = stage.cluster()
     for agent in cluster.agents:

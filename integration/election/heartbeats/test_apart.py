@@ -47,6 +47,7 @@ def cluster(stage):
     return made
 
 
+@pytest.mark.slow
 def test_a_wrong_key_is_named_by_all_and_ends_with_a_reload(cluster):
     odd = cluster["n3"]
     odd.stop()
@@ -67,6 +68,7 @@ def test_a_wrong_key_is_named_by_all_and_ends_with_a_reload(cluster):
     assert "one_holder" in kinds(cluster["n2"])
 
 
+@pytest.mark.slow
 def test_a_firewall_in_one_direction_is_critical_on_all_nodes_until_it_is_gone(cluster):
     deaf = cluster["n3"]
     rules = "table inet deaf {\n chain in {\n type filter hook input priority 0\n udp dport 7076 drop\n }\n}\n"

@@ -66,6 +66,7 @@ def test_a_vip_of_both_families_moves_as_one(stage, heartbeats):
     assert client.run("ping", "-6", "-c", "3", "-i", "0.2", "-W", "1", VIP6).returncode == 0
 
 
+@pytest.mark.slow
 def test_a_killed_elector_leaves_no_address_of_ipv6(stage):
     cluster = stage.cluster(ipv6=True, vip_options={"addresses": f'[{VIP}/24, "{VIP6}/64"]'})
     holder = wait_until(lambda: holder_of_both(cluster), 10, "one holder of both addresses")

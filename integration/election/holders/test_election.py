@@ -33,6 +33,7 @@ def test_the_preferred_node_holds_the_vip_where_failback_is_at_once(stage, prefe
     wait_until(lambda: cluster.agreed() is cluster[preferred], 10, f"{preferred} to hold the VIP")
 
 
+@pytest.mark.slow
 def test_five_nodes_lose_two_one_after_the_other(stage):
     cluster = stage.cluster(nodes=5)
     gone = []

@@ -91,6 +91,7 @@ def test_another_node_renews_when_the_orderer_is_dead(stage, authority_on):
     assert len(list(filter(issued, others))) == 1
 
 
+@pytest.mark.slow
 def test_a_reload_orders_in_the_middle_of_a_key_rotation_and_a_witness_gets_no_keys(stage, authority_on):
     cluster = stage.cluster(backends=1, start=False, heartbeat="100ms", keys="[file:cluster.key, file:second.key]",
                             member=lambda node: f"{{address: {node.address}, role: {'witness' if node.name == 'n3' else 'voter'}}}")

@@ -109,6 +109,7 @@ def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     cluster.wait_until_calm()
 
 
+@pytest.mark.slow
 def test_new_keys_keep_sticky_clients_and_end_invitations(members):
     cluster = members(spare=1)
     text = cluster.text.replace("  app:\n", "  app:\n    affinity: cookie\n")

@@ -7,6 +7,8 @@ import subprocess
 from datetime import datetime, timedelta
 from pathlib import Path
 
+import pytest
+
 from features.certificates.certificate_site import MIDDLE, ROOT, WWW, client, configuration
 from lab import invariant, pki, wait_until
 
@@ -36,6 +38,7 @@ def test_a_bad_replacement_keeps_the_old_certificate_and_is_told_of(start, tmp_p
     wait_until(lambda: path not in str(site.status()["warnings"]))
 
 
+@pytest.mark.slow
 def test_certbot_issues_renews_and_deletes(start, tmp_path):
     live = tmp_path / "live" / WWW
     site = start(configuration(tmp_path))
@@ -115,6 +118,7 @@ def test_a_revocation_list_is_watched_and_survives_damage(start, tmp_path):
     assert site.agent.start().process.wait(20) == 1
 
 
+@pytest.mark.slow
 def test_ends_are_in_certificates_status_and_metrics(start, tmp_path):
     leaf = MIDDLE.issue(WWW, "*.example.net", start=timedelta(days=-87), end=timedelta(days=3))
     path = leaf.write(tmp_path / "www.pem")
@@ -143,6 +147,7 @@ def test_the_vip_goes_to_a_node_with_a_certificate_and_has_a_holder_without_any(
     assert cluster.wait_for_holder(other_than=bare) is other
 
 
+@pytest.mark.slow
 def test_an_expired_intermediate_degrades_the_status_and_an_expired_root_of_a_bundle_does_not(start, tmp_path):
     past = timedelta(hours=-1)
     path = ROOT.intermediate("Old", end=past).issue(WWW).write(tmp_path / "www.pem")

@@ -73,6 +73,7 @@ def test_a_stopping_leader_stays_until_its_successor_knows_that_the_service_has_
     assert not (tmp_path / first.name).exists()
 
 
+@pytest.mark.slow
 def test_a_move_takes_service_and_vip_along(queue):
     first = leader(queue)
     second, asked = (one for one in queue.agents if one is not first)

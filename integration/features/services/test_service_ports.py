@@ -49,6 +49,7 @@ def test_a_port_that_the_leaders_firewall_closes_is_named_on_every_node(stage, v
     wait_until(lambda: not any(closed(one) for one in cluster.agents), 15, "the end of the condition", every=0.2)
 
 
+@pytest.mark.slow
 def test_a_leader_hands_over_if_it_rejects_its_programs_protocol_or_loses_its_route(stage):
     run = "run: {check: /bin/true, promote: /bin/true, demote: /bin/true, demote_timeout: 1s}"
     cluster = stage.cluster(start=False, heartbeat="100ms", cluster={"profile": "vm"},

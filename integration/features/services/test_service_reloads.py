@@ -142,6 +142,7 @@ def test_services_with_different_leaders_are_removed_together(cluster, tmp_path)
         assert running(cluster, tmp_path) == [first] and running(cluster, folder) == [second]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_successor", [True, False])
 def test_a_stop_refuses_reloads_and_waits_for_the_demotion(cluster, tmp_path, has_successor):
     first = leader(cluster)

@@ -27,6 +27,7 @@ def wait_until_as_before(zone):
     zone.wait_for_answers(zone.servers[:2])
 
 
+@pytest.mark.slow
 def test_a_reload_keeps_pools_and_drains_and_fills_a_new_pool(zone, servers):
     wait_until_as_before(zone)
     with zone.traffic() as traffic:
@@ -38,6 +39,7 @@ def test_a_reload_keeps_pools_and_drains_and_fills_a_new_pool(zone, servers):
     assert not seen["failed"] and not seen["servers"].get("s3"), seen
 
 
+@pytest.mark.slow
 def test_a_restart_of_the_whole_core_sends_no_request_to_the_drained_server(zone):
     zone.stop()
     with zone.traffic(timeout=300) as traffic:
@@ -46,6 +48,7 @@ def test_a_restart_of_the_whole_core_sends_no_request_to_the_drained_server(zone
         assert not traffic.stop()["servers"].get("s3")
 
 
+@pytest.mark.slow
 def test_members_with_an_empty_or_a_damaged_state_take_the_register_of_the_third(zone):
     empty, damaged = (agent for agent in zone.agents if agent is not zone.wait_for_holder())
     for agent in (empty, damaged):
@@ -60,6 +63,7 @@ def test_members_with_an_empty_or_a_damaged_state_take_the_register_of_the_third
     assert register.with_suffix(".json.damaged").stat().st_size == 200
 
 
+@pytest.mark.slow
 def test_servers_follow_an_exchange_of_the_key_and_the_absent_one_is_counted(zone, servers):
     def with_old_key():
         return [row["name"] for row in ask(zone["n1"], "zone?state=old_key")["servers"]]

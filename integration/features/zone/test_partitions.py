@@ -25,6 +25,7 @@ def partition(zone, *groups):
         zone.wait_for_core()
 
 
+@pytest.mark.slow
 def test_a_servers_orders_go_to_the_majority(zone):
     server, hasty, _ = zone.add(3)
     with partition(zone, ["n1"], ["n2", "n3"]):

@@ -40,6 +40,7 @@ def rolling(agent, status, *arguments):
     return done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_a_run_that_cannot_work_is_refused(n1, servers):
     assert "no server has the label db" in rolling(n1, 2, "--label", "db", "--", "true")
     assert "no server s9" in rolling(n1, 2, "--node", "s1", "s9", "--", "true")
@@ -102,6 +103,7 @@ def test_an_operators_drain_outlasts_the_run(zone, n1):
     assert drained(n1) == ["s1"]
 
 
+@pytest.mark.slow
 def test_a_second_cancellation_kills_the_command(n1):
     rolling(n1, 0, "--node", "n2", "s1", "--detach", "--", "sh", "-c", "echo $$; exec sleep 60")
     (line,) = wait_until(lambda: [line for line in ask(n1, "rolling?after=0")["lines"] if line["output"]], 20, "the command")
@@ -111,6 +113,7 @@ def test_a_second_cancellation_kills_the_command(n1):
     assert "s1: waiting" in rolling(n1, 6, "--status")
 
 
+@pytest.mark.slow
 def test_run_and_watcher_outlast_restarts_of_the_agent(n1, servers, tmp_path):
     def watch(*arguments):
         command = [f"{n1.programs}/afloat", "rolling", "--socket", n1.socket, *arguments]

@@ -129,6 +129,7 @@ def test_galera_and_mariadb(site):
     expect_vip(site, "Can't connect")
 
 
+@pytest.mark.slow
 def test_postgresql(site):
     programs, data = Path(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"))).parent, site.folder / "data/0"
     subprocess.run([*NOBODY, programs / "initdb", "--no-sync", "--no-locale", data], check=True, capture_output=True, cwd="/")

@@ -127,6 +127,7 @@ def test_openssl_resumes_on_the_other_node_unless_its_ticket_was_altered(stage, 
             assert not resumes(altered), f"{part}, {moment}"
 
 
+@pytest.mark.slow
 def test_reloads_and_a_drain_fail_no_https_request(stage, folder):
     cluster = stage.cluster(nodes=2, backends=1, listeners=listeners(folder, {OPEN: ""}))
     holder, ended, heads = cluster.holder(), threading.Event(), []
