@@ -28,10 +28,10 @@ from support.proxy.proxy_stage import ProxyStage
 # Counted on amd64 with Swift 6.3.1 and the libraries of Debian 12. `own` and `libraries` are instructions.
 # A commit that changes a figure gives the reason.
 BUDGETS: dict[str, dict[str, int]] = {
-    "http": {"own": 6_125, "libraries": 365, "calls": 6},
-    "https": {"own": 6_875, "libraries": 14_460, "calls": 6},
-    "http2": {"own": 13_795, "libraries": 23_760, "calls": 6},
-    "handshake": {"own": 26_293, "libraries": 3_165_000, "calls": 23},
+    "http": {"own": 5_822, "libraries": 365, "calls": 6},
+    "https": {"own": 6_597, "libraries": 14_448, "calls": 6},
+    "http2": {"own": 13_345, "libraries": 23_766, "calls": 6},
+    "handshake": {"own": 24_933, "libraries": 3_165_000, "calls": 23},
 }
 # It applies in both directions, because an unrecorded gain would hide the next creep.
 TOLERANCE = 0.01
