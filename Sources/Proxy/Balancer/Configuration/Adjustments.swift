@@ -65,7 +65,7 @@ struct Adjustments: Equatable {
 }
 
 extension Housekeeper {
-  /// What operators changed of the configuration is a new one for the workers.
+  /// The workers get an operator's change as a new configuration.
   @discardableResult
   mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) -> Bool {
     do throws(BalancerFault) {
