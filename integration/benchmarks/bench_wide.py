@@ -5,7 +5,7 @@
 
 Each proxy has one thread on core 0. The client (load_client.c) shares core 1 with the server (origin.c). An operation is a request,
 a connection, an event, or a message with its echo. A ratio is the median of the rounds' ratios, and the worst peer's ratio counts.
-The status is 1 if a workload exceeds its limit, or if the median of the whole table exceeds 0.8.
+The status is 1 if a workload fails or exceeds its limit, or if the median of the whole table exceeds 0.8.
 """
 
 import argparse
@@ -67,17 +67,33 @@ def measure(stage: Stage, workload: Workload, proxies: dict[str, Proxy], rounds:
     return Result(workload, interleave(list(proxies), rounds, lambda system: stage.run(workload, system, proxies[system], seconds)))
 
 
-def measure_all(stage: Stage, workloads: list[Workload], rounds: int, seconds: float) -> list[Result]:
+def measure_all(stage: Stage, workloads: list[Workload], rounds: int, seconds: float) -> tuple[list[Result], dict[str, str]]:
+    """The results, and the errors of the failed workloads by name. A failure may damage a proxy, so the next workload gets new ones."""
     groups: dict[Setup, list[Workload]] = {}
     for workload in workloads:
         groups.setdefault(workload.setup, []).append(workload)
-    results = []
-    for setup, group in groups.items():
-        with stage.proxies(setup) as proxies:
-            for workload in group:
-                results.append(measure(stage, workload, proxies, rounds, seconds))
-                print(f"{len(results)}/{len(workloads)} {workload.name} {results[-1].ratio:.2f}", file=sys.stderr, flush=True)
-    return sorted(results, key=lambda result: -result.ratio)
+    results: list[Result] = []
+    errors: dict[str, str] = {}
+
+    def report(text: str) -> None:
+        print(f"{len(results) + len(errors)}/{len(workloads)} {text}", file=sys.stderr, flush=True)
+
+    for setup, waiting in groups.items():
+        while waiting:
+            workload = waiting.pop(0)
+            try:
+                with stage.proxies(setup) as proxies:
+                    while True:
+                        results.append(measure(stage, workload, proxies, rounds, seconds))
+                        report(f"{workload.name} {results[-1].ratio:.2f}")
+                        if not waiting:
+                            break
+                        workload = waiting.pop(0)
+            # The lab's `wait_until` raises AssertionError.
+            except (RuntimeError, AssertionError, subprocess.TimeoutExpired) as error:
+                errors[workload.name] = str(error)
+                report(f"{workload.name} FAILED: {error}")
+    return sorted(results, key=lambda result: -result.ratio), errors
 
 
 def print_table(results: list[Result]) -> None:
@@ -146,16 +162,19 @@ def main() -> int:
             profile(stage, WORKLOADS[options.profile], options.seconds or PROFILE_SECONDS)
             return 0
         print(f"{', '.join(versions)}; {seconds} s a run, {options.rounds} interleaved rounds; below 1: Afloat needs less", flush=True)
-        results = measure_all(stage, workloads, options.rounds, seconds)
+        results, errors = measure_all(stage, workloads, options.rounds, seconds)
     print_table(results)
-    median, missed = statistics.median(result.ratio for result in results), sum(result.is_missed for result in results)
+    median, missed = statistics.median([result.ratio for result in results] or [0.0]), sum(result.is_missed for result in results)
     is_median_missed = len(results) == len(WORKLOADS) and median > MEDIAN_LIMIT
     print(f"\nmedian of {len(results)}: {median:.2f}{f', MISSED {MEDIAN_LIMIT}' if is_median_missed else ''}; {missed} above their limit")
+    if errors:
+        print(f"FAILED: {', '.join(errors)}")
     if options.json:
         rows = {result.workload.name: {"title": result.workload.title, "ratio": result.ratio, "limit": result.workload.limit,
                                        "ratios": result.ratios, "runs": result.runs} for result in results}
-        options.json.write_text(json.dumps({"versions": versions, "median": median, "workloads": rows}, indent=1), encoding="utf-8")
-    return int(missed > 0 or is_median_missed)
+        summary = {"versions": versions, "median": median, "workloads": rows, "failed": errors}
+        options.json.write_text(json.dumps(summary, indent=1), encoding="utf-8")
+    return int(missed > 0 or is_median_missed or bool(errors))
 
 
 if __name__ == "__main__":

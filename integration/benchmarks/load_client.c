@@ -20,6 +20,7 @@
 //
 // First every stream gets one response, and the program prints "ready". Only then it measures, so the figures of kept connections
 // hold no handshake. It prints them as JSON. A lost connection, a wrong response or a refused ticket ends it with status 1.
+// The frames that may explain such a failure go to stderr: each reset, each GOAWAY, and the end of an endless response.
 
 #include "link.h"
 
@@ -63,6 +64,8 @@ static char *port, *name, *proxy_header, *expected_field;
 static int request_count, stream_count = 1, busy, is_plain, is_http2;
 
 static int reconnects(void) { return mode == FULL || mode == RESUMED || mode == OFFERED; }
+
+static int is_endless(void) { return mode == ECHO || mode == EVENTS; }
 
 // Sending
 
@@ -140,7 +143,7 @@ static void finish(Stream *stream) {
 static void receive_body(Stream *stream, long count) {
   stream->received += count;
   if (stage != OPENING) body_bytes += count;
-  for (; (mode == ECHO || mode == EVENTS) && stream->received >= expected_size; stream->received -= expected_size) {
+  for (; is_endless() && stream->received >= expected_size; stream->received -= expected_size) {
     stream->is_open = 1;
     if (mode == ECHO || stream->is_busy) finish(stream);
     else if (stage == MEASURING) responses++;
@@ -149,7 +152,7 @@ static void receive_body(Stream *stream, long count) {
 
 static void receive_end(Stream *stream) {
   Connection *connection = stream->connection;
-  expect(mode != ECHO && mode != EVENTS, "an endless response has ended");
+  expect(!is_endless(), "an endless response has ended");
   expect(expected_size < 0 || stream->received == expected_size, "a response body has the wrong size");
   expect(!expected_field || stream->has_field, "a response lacks the expected header");
   expect(is_plain || mode == OFFERED || SSL_session_reused(connection->link.ssl) == connection->offers_ticket, "a session was not resumed");
@@ -177,6 +180,7 @@ static void receive_http1(Connection *connection, const char *at, const char *en
 static int on_field(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *key, size_t key_size, const uint8_t *value,
                     size_t value_size, uint8_t flags, void *connection) {
   Stream *stream = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+  if (is_endless() && frame->hd.flags & NGHTTP2_FLAG_END_STREAM) fprintf(stderr, "stream %d: %s: %s\n", frame->hd.stream_id, key, value);
   if (!strcmp((const char *)key, ":status")) expect(!strcmp((const char *)value, "200"), (const char *)value);
   if (expected_field && !strcmp((const char *)key, expected_field)) stream->has_field = 1;
   return 0;
@@ -184,6 +188,18 @@ static int on_field(nghttp2_session *session, const nghttp2_frame *frame, const 
 
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *bytes, size_t count, void *connection) {
   receive_body(nghttp2_session_get_stream_user_data(session, id), count);
+  return 0;
+}
+
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *connection) {
+  int32_t id = frame->hd.stream_id;
+  if (frame->hd.type == NGHTTP2_RST_STREAM) {
+    fprintf(stderr, "stream %d: RST_STREAM with %s\n", id, nghttp2_http2_strerror(frame->rst_stream.error_code));
+  } else if (frame->hd.type == NGHTTP2_GOAWAY) {
+    fprintf(stderr, "GOAWAY with %s, last stream %d\n", nghttp2_http2_strerror(frame->goaway.error_code), frame->goaway.last_stream_id);
+  } else if (is_endless() && frame->hd.type <= NGHTTP2_HEADERS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM) {
+    fprintf(stderr, "stream %d: END_STREAM on %s\n", id, frame->hd.type == NGHTTP2_DATA ? "DATA" : "HEADERS");
+  }
   return 0;
 }
 
@@ -292,7 +308,7 @@ static char **read_options(int word_count, char **words) {
   while (word_count > optind && mode < MODES && strcmp(words[0], mode_names[mode])) mode++;
   expect(word_count - optind == 7 && mode < MODES, "[OPTION…] MODE PORT NAME PATH CONNECTIONS SECONDS PROXY-PID");
   expect(stream_count == 1 || (stream_count > 1 && !reconnects()), "-m is 1 for new connections, and at least 1 otherwise");
-  expect(expected_size > 0 || (mode != ECHO && mode != EVENTS), "this mode needs -s");
+  expect(expected_size > 0 || !is_endless(), "this mode needs -s");
   if (heads) read_requests(heads);
   else require(asprintf(&heads, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", words[3], words[2]) > 0, "asprintf"), add_request(heads);
   expect(request_count > 0, "the file of -r has no request");
@@ -314,6 +330,7 @@ int main(int word_count, char **words) {
   nghttp2_session_callbacks_new(&callbacks);
   nghttp2_session_callbacks_set_on_header_callback(callbacks, on_field);
   nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
 
   connections = calloc(count, sizeof *connections);

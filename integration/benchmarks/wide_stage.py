@@ -20,6 +20,7 @@ from support.proxy.proxy_stage import HAPROXY_PROGRAM, ProxyStage, Run
 LIBRARIES = ("-lssl", "-lcrypto", "-lnghttp2")
 COUNTERS = struct.Struct("ll")
 START_SECONDS = 120
+SHOWN_CHARACTERS = 2000
 # An error of the client that means a refusal: a status, or the end of a TLS connection.
 REFUSAL = re.compile(r"HTTP/1.1 (40[0134]|503)|alert")
 
@@ -40,6 +41,7 @@ class Stage(ProxyStage):
         self.directory = Path(host.directory)
         self.afloats = {"afloat": None} | ({"older": older} if older else {})
         self.nginxes = {"nginx": "/usr/sbin/nginx"} | ({"nginx2": nginx} if nginx else {})
+        self.agent_logs: dict[str, Path] = {}
         self.ports = itertools.count(10001)
         self.client = self.compile("load_client", *LIBRARIES)
         # Otherwise each run would pay for a search among the ports that earlier runs have left in TIME_WAIT.
@@ -52,18 +54,34 @@ class Stage(ProxyStage):
             pki.replace(self.directory / "static" / f"{size}.bin", os.urandom(size))
         self.counters = Path(pki.replace(self.directory / "counters", bytes(COUNTERS.size)))
         pem = authority.issue(NAME).write(self.directory / "origin.pem")
-        self.origin = host.start(*self.others, self.compile("origin", *LIBRARIES), str(Origin.PLAIN.value), pem, str(self.counters))
-        self._wait_for_port("origin", self.origin.pid, max(Origin))
+        self.origin_command = [*self.others, self.compile("origin", *LIBRARIES), str(Origin.PLAIN.value), pem, str(self.counters)]
+        self._start_origin()
 
     @contextmanager
     def proxies(self, setup: Setup) -> Iterator[dict[str, Proxy]]:
         """Every system that can do the job, Afloat first. They start side by side, and end with the block."""
+        if self.origin.poll() is not None:
+            self._start_origin()
         earlier = len(self.host.processes)
+        try:
+            yield self._start_proxies(setup)
+        finally:
+            for process in self.host.processes[earlier:]:
+                process.terminate()
+            for process in self.host.processes[earlier:]:
+                process.wait(START_SECONDS)
+
+    def _start_origin(self) -> None:
+        self.origin = self.host.start(*self.origin_command, log="origin.log")
+        self._wait_for_port("origin", self.origin.pid, max(Origin))
+
+    def _start_proxies(self, setup: Setup) -> dict[str, Proxy]:
         for name, content in setup.files:
             self.write(name, content)
         ports = {system: next(self.ports) for system in (*self.afloats, "haproxy", *self.nginxes)}
         agents = {system: self.start_agent("{text}", programs, text=self._filled(wide_configurations.afloat(setup, ports[system]), system))
                   for system, programs in self.afloats.items()}
+        self.agent_logs = {system: Path(agent.log) for system, agent in agents.items()}
         peers = self._start_peers(setup, ports)
         pids = {}
         for system, agent in agents.items():
@@ -74,11 +92,7 @@ class Stage(ProxyStage):
         pids |= peers
         for system, pid in pids.items():
             self._wait_for_port(system, pid, ports[system])
-        yield {system: Proxy(pid, ports[system]) for system, pid in pids.items()}
-        for process in self.host.processes[earlier:]:
-            process.terminate()
-        for process in self.host.processes[earlier:]:
-            process.wait(START_SECONDS)
+        return {system: Proxy(pid, ports[system]) for system, pid in pids.items()}
 
     def run(self, workload: Workload, system: str, proxy: Proxy, seconds: float) -> Run:
         """The client verifies each response and the origin each request. This compares their counts."""
@@ -88,7 +102,8 @@ class Stage(ProxyStage):
         before = COUNTERS.unpack(self.counters.read_bytes())
         done = self._load(workload.setup, workload.load, proxy, seconds)
         if done.returncode != 0 or self.origin.poll() is not None:
-            raise RuntimeError(f"{workload.name} failed on {system}: {done.stderr}{self._errors(system)}")
+            raise RuntimeError(f"{workload.name} failed on {system}:\n{done.stderr[-SHOWN_CHARACTERS:]}{self._origin_state()}\n"
+                               f"the log of {system} ends with:\n{self._errors(system)}")
         run: Run = json.loads(done.stdout.splitlines()[-1])
         requests, connections = (now - then for now, then in zip(COUNTERS.unpack(self.counters.read_bytes()), before, strict=True))
         if workload.load.mode not in ("echo", "events") and requests < workload.server_requests * run["requests"]:
@@ -141,7 +156,14 @@ class Stage(ProxyStage):
     def _filled(self, text: str, system: str = "") -> str:
         return text.replace("@DIR@", str(self.directory)).replace("@SYSTEM@", system)
 
+    def _origin_state(self) -> str:
+        """A dying origin closes its sockets before it has a status, so the client may have ended first."""
+        with suppress(subprocess.TimeoutExpired):
+            return f"the origin has ended with status {self.origin.wait(1)}: {self._errors('origin')}"
+        return "the origin still runs"
+
     def _errors(self, system: str) -> str:
+        log = self.agent_logs.get(system, self.directory / f"{system}.log")
         with suppress(FileNotFoundError):
-            return (self.directory / f"{system}.log").read_text(encoding="utf-8", errors="replace")[-2000:]
+            return log.read_text(encoding="utf-8", errors="replace")[-SHOWN_CHARACTERS:]
         return ""
