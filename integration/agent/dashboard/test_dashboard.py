@@ -195,6 +195,21 @@ def test_a_failed_request_stays_text_and_its_client_is_blocked_and_freed(site, p
         site["n1"].afloat("unblock", client.address)
 
 
+def test_a_block_that_a_member_does_not_enforce_is_not_shown_as_done(site, page):
+    answer = {"network": "203.0.113.7", "until": "2027-01-01T00:00:00.000Z", "failed": ["not in effect on n2: its agent did not respond"]}
+    stub = "(real) => (path, options) => (path === 'v1/block' ? Promise.resolve(Response.json(arguments[0])) : real(path, options))"
+    page.wait_for("#clients", "Busiest clients")
+    page.value(f"void (window.fetch = ({stub})(fetch))", answer)
+    page.type_into('[aria-label="Block a client"]', ENTER)
+    page.press(site.token + ENTER)
+    page.wait_for("dialog", "Fill in the fields")
+    page.type_into("dialog input", answer["network"])
+    page.wait_for("dialog", "Nothing has changed")
+    begin(page, "Block")
+    page.wait_for("dialog", answer["failed"][0])
+    assert page.text("dialog .mark.bad") == "Not in effect on all members" and "is blocked" not in page.text("dialog")
+
+
 @pytest.mark.slow
 def test_the_hour_outlives_a_member_and_a_restart(site, page):
     holder = site["n1"].holder()

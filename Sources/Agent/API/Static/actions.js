@@ -87,6 +87,6 @@ export function unblock(network) {
     steps: ["all members lift this block"],
     path: "v1/unblock",
     body: { network },
-    outcome: () => `The block of ${network} is lifted.`,
+    outcome: ({ changed }) => (changed ? `The block of ${network} is lifted.` : `${network} has no block of its own.`),
   };
 }

@@ -15,6 +15,7 @@ const PHASES = {
   described: ["idle", "Nothing has changed yet."],
   sending: ["idle", "Waiting for the response…"],
   done: ["good", "Done"],
+  partial: ["bad", "Not in effect on all members"],
   refused: ["bad", "Refused"],
   unanswered: ["bad", "The agent is not responding. Nothing has changed."],
   unknown: ["warn", "No confirmation arrived. The command may have been applied: see the timeline."],
@@ -88,7 +89,8 @@ export class OrderDialog {
     element.querySelector(".close").focus();
     try {
       const answer = await this.#post({ check: false });
-      this.#enter("done", [this.#action.outcome(answer), ...answer.steps ?? []], cautions(answer));
+      if (answer.failed?.length > 0) this.#enter("partial", [], cautions(answer));
+      else this.#enter("done", [this.#action.outcome(answer), ...answer.steps ?? []], cautions(answer));
     } catch (error) {
       this.#fail(error, error.status < 500 ? "refused" : "unknown");
     }
@@ -126,7 +128,7 @@ export class OrderDialog {
   }
 
   #draw() {
-    const isSent = ["sending", "done", "unknown"].includes(this.#state.phase);
+    const isSent = ["sending", "done", "partial", "unknown"].includes(this.#state.phase);
     const close = h("button.close", { key: "close", type: "button", onclick: () => element.close() }, isSent ? "Close" : "Cancel");
     render(element,
       h("h2", { id: "dialog-title" }, this.#action.title),
