@@ -4,7 +4,7 @@
     prove_scale.py [--part limits|files|reads|orders|changes] [--only REGEX] [--rounds 3]
 
 A cluster of two runs once at each size. A case counts its command and all processes of both members, and its cheapest round counts.
-A slow case gets further rounds only while it misses.
+A slow case gets further rounds only while it misses. A miss gets twice the rounds, within a limited time.
 Input beyond a limit must be refused within a second of CPU time, in an address space of 1 GiB.
 Every command and route must be in scale_cases.py. --only selects cases by their printed names.
 The part `files` starts no cluster. Exits with 1 after any miss.
@@ -40,11 +40,22 @@ REFUSAL_SECONDS, CAP = 1, 1 << 30
 NARROW_SHARE = 0.05
 # A case that has run this long gets no further round, unless it misses.
 CASE_SECONDS = 1.5
+# After this long, a miss stands.
+MISS_SECONDS = 15
+# A command, a request or a step of the start fails after this long.
+TIMEOUT = 60
+# The kernel adds a thread's CPU time to its process only when that thread stops, or at a tick. It stops just after its response.
+ACCOUNTING_SECONDS = 0.002
+# Without a pause, all rounds of a short case could fall into one run of the members' periodic work.
+PAUSE_SECONDS = 0.03
 PARTS = ("limits", "files", "reads", "orders", "changes")
 # A child starts with the peak memory of its parent, so a small process starts the command.
-LAUNCHER = """import os, resource, sys
+LAUNCHER = """import os, resource, signal, sys
 resource.setrlimit(resource.RLIMIT_AS, (int(sys.argv[1]),) * 2)
-_, status, usage = os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[2], sys.argv[2:]), 0)
+child = os.spawnv(os.P_NOWAIT, sys.argv[3], sys.argv[3:])
+signal.signal(signal.SIGALRM, lambda *_: os.kill(child, signal.SIGKILL))
+signal.alarm(int(sys.argv[2]))
+_, status, usage = os.wait4(child, 0)
 print(f"\\n{os.waitstatus_to_exitcode(status)} {usage.ru_utime + usage.ru_stime} {usage.ru_maxrss << 10}")
 """
 
@@ -70,11 +81,21 @@ def part_of(command: str) -> str:
 def run(host: Host, words: list[str], directory: str | Path, agent: Agent | None = None) -> tuple[int, str, Cost]:
     """Runs a command under the cap. Returns its exit status, its output and its own cost."""
     environment = dict(os.environ, AFLOAT_SOCKET=agent.socket if agent else f"{directory}/absent.sock")
-    done = host.run(sys.executable, "-SIc", LAUNCHER, str(CAP), f"{executables()}/afloat", *words,
-                    cwd=directory, env=environment, timeout=300)
+    done = host.run(sys.executable, "-SIc", LAUNCHER, str(CAP), str(TIMEOUT), f"{executables()}/afloat", *words,
+                    cwd=directory, env=environment, timeout=2 * TIMEOUT)
     output, figures = done.stdout.rstrip("\n").rsplit("\n", 1)
     status, seconds, peak = figures.split()
     return int(status), output + done.stderr, Cost(float(seconds), int(peak))
+
+
+@contextlib.contextmanager
+def stage(name: str) -> Iterator[None]:
+    print(f"{name}: ", end="", flush=True)
+    started = time.monotonic()
+    try:
+        yield
+    finally:
+        print(f"{time.monotonic() - started:.1f} s", flush=True)
 
 
 def cpu_seconds(pid: int) -> float:
@@ -104,21 +125,36 @@ class Site:
             pki.replace(Path(agent.directory, "apply.key"), apply_key.encode(), 0o600)
 
     def start(self) -> None:
-        for agent in self.agents:
-            agent.start()
-        wait_until(self.is_ready, 120, "holders of all VIPs", every=0.5)
-        self.pids = [pid for agent in self.agents for pid in (agent.pid, agent.balancer, agent.elector)]
-        self.request("POST", "/v1/move", json.dumps({"vip": "v0", "to": "n1"}))
-        # The overrides also make the events, and pools without a usable server.
-        orders = [("/v1/server", {"pool": f"p{10 + pool}", "server": f"s{server}", "state": "maint", "force": True})
-                  for pool in range(inputs.CLOSED_POOLS * self.factor) for server in range(inputs.SMALL_POOL)]
-        orders += [("/v1/switch", {"route": f"r{route}", "pool": "large"}) for route in range(inputs.SWITCHES * self.factor)]
-        # The balancers take orders that arrive together in one step.
-        with ThreadPoolExecutor(25) as senders:
-            for status, body in senders.map(lambda order: self.request("POST", order[0], json.dumps(order[1])), orders):
-                assert status == 200, body
+        with stage(f"size {self.factor}: starting the members"):
+            for agent in self.agents:
+                agent.start()
+            wait_until(self.is_ready, TIMEOUT, "holders of all VIPs", every=0.5)
+            self.pids = [pid for agent in self.agents for pid in (agent.pid, agent.balancer, agent.elector)]
+            # This is refused if n1 is the holder already.
+            self.request("POST", "/v1/move", json.dumps({"vip": "v0", "to": "n1"}))
+        with stage(f"size {self.factor}: setting the overrides"):
+            self.set_overrides()
         # `config diff` and `config rollback` need two configurations.
-        self.command("EDIT reload --all")
+        with stage(f"size {self.factor}: loading a second configuration"):
+            self.command("EDIT reload --all")
+
+    def set_overrides(self) -> None:
+        """The overrides also make the events, and pools without a usable server."""
+        def is_confirmed(order: tuple[str, dict[str, Any]]) -> bool:
+            status, body = self.request("POST", order[0], json.dumps(order[1]))
+            assert status == 200, body
+            return not json.loads(body)["pending"]
+
+        orders: list[tuple[str, dict[str, Any]]] = [
+            ("/v1/server", {"pool": f"p{10 + pool}", "server": f"s{server}", "state": "maint", "force": True})
+            for pool in range(inputs.CLOSED_POOLS * self.factor) for server in range(inputs.SMALL_POOL)]
+        orders += [("/v1/switch", {"route": f"r{route}", "pool": "large"}) for route in range(inputs.SWITCHES * self.factor)]
+        # The first member takes orders that arrive together in one step.
+        with ThreadPoolExecutor(25) as senders:
+            confirmations = list(senders.map(is_confirmed, orders))
+        # The second member takes them one by one, and every later message waits behind them.
+        if not all(confirmations):
+            wait_until(lambda: is_confirmed(orders[0]), TIMEOUT, "the overrides on the second member", every=1)
 
     def is_ready(self) -> bool:
         for agent in self.agents:
@@ -128,7 +164,7 @@ class Site:
 
     def request(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
         with socket.socket(socket.AF_UNIX) as link:
-            link.settimeout(120)
+            link.settimeout(TIMEOUT)
             link.connect(self.first.socket)
             connection = http.client.HTTPConnection("localhost")
             connection.sock = link
@@ -140,10 +176,12 @@ class Site:
 
     def measure(self, work: Callable[[], Cost | None]) -> Cost:
         """Adds the members' cost to that of the work."""
+        time.sleep(PAUSE_SECONDS)
         for pid in self.pids:
             Path(f"/proc/{pid}/clear_refs").write_text("5")
         before = sum(map(cpu_seconds, self.pids))
         own = work() or Cost()
+        time.sleep(ACCOUNTING_SECONDS)
         return Cost(own.seconds + sum(map(cpu_seconds, self.pids)) - before, own.peak_bytes + sum(map(peak_bytes, self.pids)))
 
     def command(self, text: str) -> Cost:
@@ -158,6 +196,8 @@ class Site:
                 words = line.replace("FILE", self.first.configuration).split()
                 status, output, cost = run(self.first.host, words, self.imports, self.first)
                 assert status in cases.EXIT_STATUSES.get(words[0], {0}) and "CLOSED" not in output, f"exit {status}: {output[-600:]}"
+                # `status` and `doctor` exit with 2 both for a finding and for an agent that does not respond.
+                assert not (self.pids and re.search("no agent (answers|responded)", output)), output[-600:]
                 costs.append(cost)
             return Cost(sum(cost.seconds for cost in costs), max(cost.peak_bytes for cost in costs))
 
@@ -172,7 +212,7 @@ class Site:
         return self.measure(work)
 
     def ask_socket(self, line: str) -> Cost:
-        with contextlib.closing(self.first.host.connect("127.0.0.1", inputs.SOCKET_PORT, timeout=120)) as link:
+        with contextlib.closing(self.first.host.connect("127.0.0.1", inputs.SOCKET_PORT, timeout=TIMEOUT)) as link:
             def work() -> None:
                 link.sendall(line.encode() + b"\n")
                 response = link.makefile().read()
@@ -197,16 +237,12 @@ class Site:
 
 @contextlib.contextmanager
 def running(factor: int, needs_members: bool = True) -> Iterator[Site]:
+    """The LAN ends the members without waiting for a handover of their VIPs."""
     with Lan(nodes=2) as lan:
         site = Site(lan, factor)
-        try:
-            if needs_members:
-                site.start()
-            yield site
-        finally:
-            for agent in site.agents:
-                if agent.running():
-                    agent.stop(120)
+        if needs_members:
+            site.start()
+        yield site
 
 
 def unlisted() -> list[str]:
@@ -231,7 +267,9 @@ def all_cases() -> list[Case]:
     table = [Case(f"GET {path}", "reads", Site.read, path) for path in cases.READ_ROUTES]
     table += [Case(f"socket: {line}", "reads", Site.ask_socket, line) for line in (cases.WHOLE_STATISTICS, *cases.NARROW_STATISTICS)]
     lines = [line for lines in cases.COMMANDS.values() for line in lines]
-    return table + [Case("afloat " + line.removeprefix("EDIT "), part_of(line), Site.command, line) for line in lines]
+    table += [Case("afloat " + line.removeprefix("EDIT "), part_of(line), Site.command, line) for line in lines]
+    # Changes come last, because they lengthen the history that other cases read.
+    return sorted(table, key=lambda case: PARTS.index(case.part))
 
 
 def ratios(usual: Cost, large: Cost) -> tuple[float, float]:
@@ -248,15 +286,17 @@ class Proof:
 
     def attempt(self, name: str, case: Callable[[], Cost], rounds: int, holds: Callable[[Cost], bool] = lambda _: True) -> Cost | None:
         costs: list[Cost] = []
-        deadline = time.monotonic() + CASE_SECONDS
-        for _ in range(rounds):
+        started = time.monotonic()
+        # Other load can make the same work take half as long again, for several seconds. It never makes a round cheaper.
+        for _ in range(2 * rounds):
             try:
                 costs.append(case())
-            except (AssertionError, OSError, subprocess.TimeoutExpired) as error:
+            except (AssertionError, OSError, http.client.HTTPException, subprocess.TimeoutExpired) as error:
                 self.report(name, f"failed: {error}", holds=False)
                 return None
             best = Cost(min(cost.seconds for cost in costs), min(cost.peak_bytes for cost in costs))
-            if time.monotonic() > deadline and holds(best):
+            elapsed = time.monotonic() - started
+            if elapsed > MISS_SECONDS or (holds(best) and (elapsed > CASE_SECONDS or len(costs) >= rounds)):
                 break
         return best
 
@@ -271,6 +311,11 @@ class Proof:
         return self.attempt(case.name, functools.partial(case.measure, site, case.text), rounds,
                             lambda cost: usual is None or max(ratios(usual, cost)) <= LARGEST_RATIO)
 
+    def measure_usual(self, case: Case, site: Site) -> Cost | None:
+        if cost := self.measure(case, site):
+            print(f"{case.name:<50} {cost.seconds * 1000:8.1f} ms {cost.peak_bytes >> 20:5} MiB at the usual size", flush=True)
+        return cost
+
     def growth(self, table: list[Case], needs_members: bool) -> dict[str, Cost]:
         """Returns the costs at the large size."""
         table = [case for case in table if self.is_selected(case.part, case.name)]
@@ -279,7 +324,7 @@ class Proof:
         if not table and not refusals:
             return {}
         with running(1, needs_members) as site:
-            usual = [self.measure(case, site) for case in table]
+            usual = [self.measure_usual(case, site) for case in table]
             for name, refusal in refusals.items():
                 self.judge_refusal(name, functools.partial(refusal, site))
         if not table:
@@ -332,7 +377,8 @@ def main() -> int:
     sweep()
     started, table = time.monotonic(), all_cases()
     proof = Proof(options.part or list(PARTS), options.only, options.rounds)
-    proof.limits()
+    if "limits" in proof.parts:
+        proof.limits()
     proof.growth([case for case in table if case.part == "files"], needs_members=False)
     proof.judge_narrow_commands(proof.growth([case for case in table if case.part != "files"], needs_members=True))
     print(f"finished in {time.monotonic() - started:.0f} s")
