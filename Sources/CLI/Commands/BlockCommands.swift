@@ -26,6 +26,7 @@ struct BlockCommand: ParsableCommand {
     guard let seconds: Int64 = Quantities.longSeconds(duration), seconds > 0 else {
       throw ValidationError("--for \(duration) is invalid: use a duration such as 90s, 10m, 1h or 7d")
     }
+    try connection.client().checkScope(of: "block")
     try connection.changeBlock(Endpoints.block, APIBlockRequest(network: network, seconds: seconds, by: Operator.name))
     {
       "blocked \($0.network) for \(duration)"
@@ -42,6 +43,7 @@ struct UnblockCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {
+    try connection.client().checkScope(of: "unblock")
     try connection.changeBlock(Endpoints.unblock, APIUnblockRequest(network: network, by: Operator.name)) {
       $0.changed ? "unblocked \($0.network)" : "\($0.network) has no block of its own"
     }
@@ -55,6 +57,7 @@ struct BlocksCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {
+    try connection.client().checkScope(of: "blocks")
     try connection.show(Endpoints.blocks) { views, list in
       if list.blocks.isEmpty { return "no client is blocked\n" }
       var table: Table = Table([("CLIENT", .left), ("BLOCKED", .left), ("EXPIRES", .left), ("BY", .left)])
@@ -74,7 +77,8 @@ extension ConnectionOptions {
   ) throws {
     let response = try client().ask(endpoint, request)
     let answer: APIBlockAnswer = try response.value()
-    var lines: [String] = [summary(answer) + (answer.failed.isEmpty ? "" : ", but not on all members")]
+    let gap: String = answer.changed ? ", but not on all members" : " here, but another member may have one"
+    var lines: [String] = [summary(answer) + (answer.failed.isEmpty ? "" : gap)]
     lines += answer.pending.map { "\($0) is down, and gets this change when it returns" }
     lines += answer.warnings.map { "warning: \($0)" }
     Terminal.write(json ? line(response.bytes) : lines.map { Words.printable($0) + "\n" }.joined())

@@ -23,6 +23,7 @@ struct ErrorsCommand: ParsableCommand {
   }
 
   func run() throws {
+    try connection.client().checkScope(of: "errors")
     try connection.show(Endpoints.errors.query(["limit": limit.description])) { $0.errors($1) }
   }
 }

@@ -52,6 +52,7 @@ struct TopCommand: ParsableCommand {
   }
 
   private func watchClients(_ client: AgentClient) throws {
+    try client.checkScope(of: "top --clients")
     while true {
       let busiest: APIClients = try client.get(Endpoints.clients)
       try show(busiest) { $0.clients(busiest) }

@@ -36,6 +36,8 @@ def test_a_server_joins_by_the_printed_line_serves_and_is_shown_while_silent(zon
     zone.wait_for_answers([server])
     assert (server.elector, server.balancer) == (None, None)
     assert "n3" in succeeded(server.afloat("status"))
+    for command in ("errors", "explain request 1f", "top --clients --once", "block 203.0.113.7", "unblock 203.0.113.7", "blocks"):
+        assert "on a core member" in refused(server.afloat(*command.split()))
     assert zone.rows()[server.name]["address"] == server.host.address
     key = server.key_file.read_text()
     assert "joined" in succeeded(server.join(zone.invite("app")))

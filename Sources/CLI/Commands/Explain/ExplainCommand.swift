@@ -53,6 +53,7 @@ struct ExplainCommand: ParsableCommand {
     guard isID, (1...Self.longestID).contains(name.count) else {
       throw ValidationError("that is no request ID (copy it from the error page, X-Request-ID or `afloat errors`)")
     }
+    try client.checkScope(of: "explain request")
     let response: APIErrors = try client.get(Endpoints.errors.query(["id": name]))
     if response.errors.isEmpty {
       let message: String =
