@@ -46,12 +46,14 @@ def test_clients_that_belong_to_a_server_are_not_lost_with_it(affinity, method, 
 
 
 def failing_unless_checked(state):
-    def handler(connection, _):
+    def handler(connection, backend):
         reader = Reader(connection)
         while True:
             first, _ = reader.head()
-            if state["broken"] and "/healthz" not in first:
-                return
+            if "/healthz" not in first:
+                if state["broken"]:
+                    return
+                backend.requests.append(connection)
             connection.sendall(OK)
 
     return handler
@@ -83,7 +85,7 @@ def test_an_ejected_server_is_the_last_resort(affinity):
                 answer = client.get(fields=f"Cookie: AFLOAT={first}\r\n")[1]
                 assert "set-cookie" not in answer, "its cookie is as good as any"
         # Connections to it are used again, as there may be much to do.
-        assert len(bad.connections) < 40
+        assert len(bad.requests) > 20 and len(set(bad.requests)) < 5
         balancer.wait_state("app", "bad", "up", 5)
         assert "ended early" in balancer.changes[-1]["cause"]
 
