@@ -33,13 +33,16 @@ package enum TextDifference {
   }
 
   private static func merged(_ before: [Substring], _ after: [Substring]) -> [Line] {
-    let difference = after.difference(from: before)
-    var removed: Set<Int> = []
-    var inserted: Set<Int> = []
-    for change in difference {
+    // The search is quadratic in the number of changes, so it skips the lines that only one text has.
+    let shared = Set(before).intersection(after)
+    let old = before.indices.filter { shared.contains(before[$0]) }
+    let new = after.indices.filter { shared.contains(after[$0]) }
+    var removed = Set(before.indices).subtracting(old)
+    var inserted = Set(after.indices).subtracting(new)
+    for change in new.map({ after[$0] }).difference(from: old.map { before[$0] }) {
       switch change {
-      case .remove(let offset, _, _): removed.insert(offset)
-      case .insert(let offset, _, _): inserted.insert(offset)
+      case .remove(let offset, _, _): removed.insert(old[offset])
+      case .insert(let offset, _, _): inserted.insert(new[offset])
       }
     }
     var lines: [Line] = []
