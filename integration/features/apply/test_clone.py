@@ -18,7 +18,7 @@ def test_a_clone_of_the_holder_does_not_start_or_stands_back(members):
     assert clone.process.wait(20) == 2 and "this machine is a clone of n1" in Path(clone.log).read_text()
     record.unlink()
     clone.start()
-    wait_until(lambda: "is held by a member" in clone.afloat("status").stdout, 20, "the end of its listening", every=0.2)
+    wait_until(lambda: "has a holder, but" in clone.afloat("status").stdout, 20, "the end of its listening", every=0.2)
     assert not clone.host.has(str(cluster.cluster.vip))
     clone.stop()
     clone.host.run("ip", "address", "add", "192.0.2.11/24", "dev", "eth0")
