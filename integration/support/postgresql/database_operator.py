@@ -44,9 +44,9 @@ class Operated(Afloat):
     def status(machine: Machine) -> str:
         return " ".join(machine.run("afloat", "status", check=False).stdout.split())
 
-    def wait(self, condition: Callable[[], Any], what: str) -> None:
+    def wait(self, condition: Callable[[], Any], what: str, seconds: float = 60, every: float = 0.5) -> Any:
         try:
-            wait_until(condition, 60, what, every=0.5)
+            return wait_until(condition, seconds, what, every=every)
         except AssertionError as error:
             running = [one for one in self.machines if one.running()]
             events = "".join(f"--- {one.name}\n{one.run('afloat', 'events', check=False).stdout[-3000:]}" for one in running)
@@ -112,7 +112,7 @@ class Operated(Afloat):
     def fail_over(self, leader: Machine) -> Machine:
         """Cuts its power, and returns its successor."""
         leader.cut_power()
-        successor: Machine = wait_until(self.holder, 30, "another leader", every=0.2)
+        successor: Machine = self.wait(self.holder, "another leader", seconds=30, every=0.2)
         return successor
 
 
