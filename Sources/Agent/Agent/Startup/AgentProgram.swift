@@ -44,7 +44,7 @@ package enum AgentProgram {
 
   /// Runs until SIGTERM or SIGINT. Returns the exit status: 0 after a graceful stop, 2 for a bad configuration, else 1.
   package static func run(_ options: AgentOptions, features: [any Feature.Type]) async -> Int32 {
-    Allocator.fixThresholds()
+    Heap.fixThresholds()
     let sink = LogSink()
     defer { sink.flush(milliseconds: 500) }
     do {

@@ -1,5 +1,6 @@
-// Processes, capabilities, scheduling.
+// Processes, capabilities, scheduling, the heap.
 #pragma once
+#include <malloc.h>
 #include <stdint.h>
 #include <sys/types.h>
 
