@@ -53,8 +53,8 @@ areas: packages-for-runner  ## list the areas
 test: packages-for-test  ## unit tests, simulations and the main promises end to end, on the quick build or with BUILD=release
 	@$(RUN) test $(AREAS) $(call given,BUILD,--build) -- $(ARGS)
 
-test-all: packages-for-test-all  ## all areas without their slow tests, or AREA= with them, on the release build; WITHOUT=test
-	@$(RUN) test-all $(AREAS) $(call given,WITHOUT,--without) -- $(ARGS)
+test-all: packages-for-test-all  ## all areas without their slow tests, or AREA= with them, on the release build; WITHOUT=test MINUTES=55
+	@$(RUN) test-all $(AREAS) $(call given,WITHOUT,--without) $(call given,MINUTES,--minutes) -- $(ARGS)
 
 costs:  ## make the times of the last whole `make test` and `make test-all` the ones by which jobs are scheduled
 	cp .build/results/costs.txt integration/costs.txt

@@ -6,6 +6,7 @@ The exit status is 1 if something failed, and 2 if the request was wrong.
 """
 
 import argparse
+import math
 import os
 import signal
 import sys
@@ -37,6 +38,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--area", default="", help="names of areas, with commas between them")
     parser.add_argument("--base", default="", help="check: the commit from which changes count")
     parser.add_argument("--without", choices=["test"], help="test-all: leave out the tests that `test --build release` runs")
+    parser.add_argument("--minutes", type=positive, default=math.inf, help="test-all: later, start only files with a safety oracle")
     parser.add_argument("--build", choices=["quick", "release"], default="quick", help="test: the build to test")
     parser.add_argument("--seeds", type=positive, help="simulation: histories of each kind")
     parser.add_argument("--seconds", type=positive, default=FUZZING, help="fuzz: seconds for each fuzzer")
@@ -156,7 +158,7 @@ def main(words: Sequence[str]) -> int:
     run = partial(scheduler.run, directory=RESULTS, on_end=partial(report.print_end, directory=RESULTS),
                   slowdown=costs.slowdown(RESULTS / costs.TABLE.name))
     runs_whole_areas = options.command in ("check", "test", "test-all", "integration") and not options.pytest
-    outcomes = run(jobs, observe=Progress(jobs) if runs_whole_areas else None)
+    outcomes = run(jobs, observe=Progress(jobs) if runs_whole_areas else None, seconds=options.minutes * plan.MINUTE)
     if options.command in MEASURED and not options.area and not options.pytest:
         commands = (*MEASURED, "test --build release")
         names = {job.name for command in commands for job in plan.with_builds(jobs_of(parse(command.split()), known))}
@@ -168,6 +170,7 @@ def main(words: Sequence[str]) -> int:
         print("These were the main promises. `make test-all` runs all integration tests, on the release build.")
     elif runs_whole_areas:
         report.print_left_out(areas.left_to_proofs(chosen) | (areas.slow_tests(chosen) if skips_slow_tests(options) else {}))
+    report.print_dropped(outcomes)
     return report.print_verdict(outcomes, flaky)
 
 

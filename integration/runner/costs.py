@@ -37,7 +37,7 @@ def slowdown(file: Path) -> float:
 def write(file: Path, outcomes: Iterable[Outcome], names: Collection[str] = ()) -> None:
     """A job of `names` that did not run keeps its cost. So does a build that had little to do: the table describes a clean clone."""
     costs = {name: cost for name, cost in read(file if file.exists() else TABLE).items() if name in names}
-    for outcome in outcomes:
+    for outcome in (outcome for outcome in outcomes if outcome.ended):
         job, measured = outcome.job, Cost(max(outcome.ended - outcome.began, 1), outcome.cpu_seconds)
         is_incremental = not job.is_test and measured.cpu_seconds < job.cost.cpu_seconds / 4
         costs[job.name] = job.cost if is_incremental else measured

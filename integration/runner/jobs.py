@@ -58,6 +58,8 @@ class Job:
     is_test: bool = True
     # Its choice of tests may be empty.
     may_be_empty: bool = False
+    # A run that is out of time skips it. No other job needs it.
+    may_be_dropped: bool = False
     # Its output goes to the terminal as well.
     is_shown: bool = False
     cost: Cost = TYPICAL_COST

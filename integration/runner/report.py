@@ -58,6 +58,11 @@ def print_left_out(tests: Mapping[str, int]) -> None:
         print(f"left to `make prove`: {sum(tests.values())} tests in {len(tests)} {'file' if len(tests) == 1 else 'files'}")
 
 
+def print_dropped(outcomes: Sequence[Outcome]) -> None:
+    if names := sorted(outcome.job.name for outcome in outcomes if not outcome.ended and outcome.having(Result.SKIPPED)):
+        print(f"NOT RUN for lack of time, {len(names)} jobs; `make test-all` runs them:", *names, sep="\n    ")
+
+
 def print_verdict(outcomes: Sequence[Outcome], flaky: Sequence[str]) -> int:
     """Returns the exit status, which is 0 only if something passed and nothing failed."""
     for name in flaky:

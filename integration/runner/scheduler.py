@@ -1,5 +1,6 @@
 """Runs jobs side by side by their measured costs, so that waiting tests overlap with each other and with computing."""
 
+import math
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -52,15 +53,22 @@ def next_job(ready: Sequence[Job], running: Sequence[Job], lanes: int = LANES, c
 
 
 def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None], observe: Observer | None = None,
-        slowdown: float = 1) -> list[Outcome]:
-    """Runs every job whose needs succeed, with its log in `directory`. An exception ends the running jobs before it goes on."""
-    pending = longest_first(jobs)
+        slowdown: float = 1, seconds: float = math.inf) -> list[Outcome]:
+    """Runs every job whose needs succeed, with its log in `directory`. An exception ends the running jobs before it goes on.
+
+    With a limit of `seconds`, the jobs that may be dropped come last, and are skipped if they have not started by then.
+    """
+    pending = sorted(longest_first(jobs), key=lambda job: job.may_be_dropped and seconds < math.inf)
+    deadline = time.monotonic() + seconds
     running: list[JobProcess] = []
     outcomes: list[Outcome] = []
     succeeded: set[str] = set()
     speed = Speed(slowdown)
     try:
         while True:
+            if time.monotonic() >= deadline:
+                outcomes += [Outcome(job, [Case(job.name, Result.SKIPPED)]) for job in pending if job.may_be_dropped]
+                pending = [job for job in pending if not job.may_be_dropped]
             if not running or running[-1].seconds() >= STAGGER:
                 ready = {one.name: one for one in pending if succeeded.issuperset(one.needs)}
                 if job := next_job([speed.applied(one) for one in ready.values()], [one.observed(speed) for one in running]):

@@ -2,12 +2,10 @@
 
 import ast
 
-from runner import ROOT, areas
+from runner import ROOT, areas, plan
+from runner.oracles import judging_tests, names
 
 TOP = ROOT / "integration"
-# These raise lab.Violation. Crashes are not meant: every lab checks for those.
-ORACLES = {"Violation", "invariant", "assert_sound", "assert_rows", "assert_leader_has", "assert_never_two", "assert_one_leader",
-           "wait_for_rows", "wait_for_archive", "customers", "Ledger", "Soak", "Trials", "Upkeep"}
 # A file, or one function of it.
 EXEMPT = {
     "features/apply/prove_secrets_upgrade.py": "versions: release 0.3.0, for the secrets of test_witness_secrets.py",
@@ -22,20 +20,12 @@ EXEMPT = {
 }
 
 
-def names(node):
-    return {getattr(one, "id", None) or getattr(one, "attr", None) for one in ast.walk(node)}
-
-
 def left_out_oracles(source, is_left_out):
-    """Tests that reach an oracle, also by helpers of their file, and that are slow or in a file that is left out. `main` is a test."""
+    """Tests that reach an oracle, and that are slow or in a file that is left out."""
     body = ast.parse(source).body
-    definitions = {node.name: node for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
-    judging = set(ORACLES)
-    while more := {name for name, node in definitions.items() if names(node) & judging} - judging:
-        judging |= more
     is_left_out |= any({"pytestmark", "slow"} <= names(node) for node in body)
-    return [name for name, node in definitions.items() if name in judging and (name.startswith("test_") or name == "main")
-            and (is_left_out or any("slow" in names(decorator) for decorator in node.decorator_list))]
+    return [node.name for node in judging_tests(body)
+            if is_left_out or any("slow" in names(decorator) for decorator in node.decorator_list)]
 
 
 def test_only_soaks_and_version_matrices_keep_an_oracle_out_of_make_test_all():
@@ -45,3 +35,10 @@ def test_only_soaks_and_version_matrices_keep_an_oracle_out_of_make_test_all():
     excused = {entry: {test for test in found if entry in (test, test.partition("::")[0])} for entry in EXEMPT}
     assert sorted(found.difference(*excused.values())) == [], "let `make test-all` run these"
     assert [entry for entry, tests in excused.items() if not tests] == [], "remove these from EXEMPT"
+
+
+def test_a_lack_of_time_spares_every_file_with_an_oracle():
+    jobs = plan.integration_jobs(areas.load(), plan.RELEASE)
+    required = {job.command[-2] for job in jobs if not job.may_be_dropped}
+    assert required == {job.command[-2] for job in jobs if left_out_oracles((ROOT / job.command[-2]).read_text(), True)}
+    assert {"integration/postgresql/test_rewinds.py", "integration/proxy/web/test_auth.py"} <= required
