@@ -56,9 +56,11 @@ def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None],
         slowdown: float = 1, seconds: float = math.inf) -> list[Outcome]:
     """Runs every job whose needs succeed, with its log in `directory`. An exception ends the running jobs before it goes on.
 
-    With a limit of `seconds`, the jobs that may be dropped come last, and are skipped if they have not started by then.
+    With a limit of `seconds`, the jobs that may be dropped come last, the cheapest first. Those that have not started by then are skipped.
     """
-    pending = sorted(longest_first(jobs), key=lambda job: job.may_be_dropped and seconds < math.inf)
+    pending = longest_first(jobs)
+    if seconds < math.inf:
+        pending.sort(key=lambda job: (job.may_be_dropped, job.cost.cpu_seconds if job.may_be_dropped else 0))
     deadline = time.monotonic() + seconds
     running: list[JobProcess] = []
     outcomes: list[Outcome] = []

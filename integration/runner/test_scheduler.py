@@ -211,3 +211,13 @@ def test_the_verdict_repeats_the_cause_of_each_failure(capsys, tmp_path):
 
 def test_a_run_without_a_test_fails():
     assert report.print_verdict([], []) == 1
+
+
+@pytest.mark.parametrize("seconds,ran,last", [(60, "bcad", "4 passed, 0 failed"), (0.1, "bc", "2 passed, 0 failed, 2 skipped")])
+def test_a_run_that_is_out_of_time_names_the_jobs_that_it_drops(run, tmp_path, capsys, seconds, ran, last):
+    jobs = [job(name, f"printf {name} >> {tmp_path}/order; sleep 0.2", Load.ALONE, cost=Cost(cost, cost), may_be_dropped=name in "ad")
+            for name, cost in (("d", 9), ("a", 8), ("b", 2), ("c", 1))]
+    outcomes = run(jobs, seconds=seconds)
+    report.print_dropped(outcomes)
+    assert report.print_verdict(outcomes, []) == 0 and (tmp_path / "order").read_text() == ran
+    assert [line.strip() for line in capsys.readouterr().out.splitlines() if "NOT RUN" not in line] == [*sorted({*"abcd"} - {*ran}), last]
