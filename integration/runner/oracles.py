@@ -6,6 +6,9 @@ from collections.abc import Sequence
 # These raise lab.Violation. Crashes are not meant: every lab checks for those.
 ORACLES = {"Violation", "invariant", "assert_sound", "assert_rows", "assert_leader_has", "assert_never_two", "assert_one_leader",
            "wait_for_rows", "wait_for_archive", "customers", "Ledger", "Soak", "Trials", "Upkeep"}
+# These files judge fences or access by plain assertions.
+PLAINLY_JUDGING = {"agent/processes/test_privileges.py", "election/gate/test_further_interfaces.py", "election/models/test_models.py",
+                   "features/apply/test_passwords.py", "release/upgrade/test_frames.py"}
 
 
 def names(node: ast.AST) -> set[str | None]:

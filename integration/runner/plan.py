@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from . import RESULTS, ROOT, costs, unit_build
 from .areas import Area
 from .jobs import MARKED_LOADS, Cost, Job, Load
-from .oracles import judging_tests
+from .oracles import PLAINLY_JUDGING, judging_tests
 
 PYTEST = ("/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
 SIMULATOR = "afloat-sim"
@@ -118,7 +118,7 @@ def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "", has_p
         own += [pytest_job(f"{name} ({mark})", ["-m", mark + narrowed, file], load, build)
                 for mark, load in MARKED_LOADS.items() if f"pytest.mark.{mark}" in text]
         needs = [job.name for job in machine_preparations(build)] if file in on_machines else []
-        has_oracle = bool(judging_tests(ast.parse(text).body))
+        has_oracle = name in PLAINLY_JUDGING or bool(judging_tests(ast.parse(text).body))
         jobs += [replace(job, needs=[*job.needs, *needs], may_be_empty=True, may_be_dropped=not has_oracle) for job in own]
     return jobs
 

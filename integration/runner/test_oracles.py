@@ -3,7 +3,7 @@
 import ast
 
 from runner import ROOT, areas, plan
-from runner.oracles import judging_tests, names
+from runner.oracles import PLAINLY_JUDGING, judging_tests, names
 
 TOP = ROOT / "integration"
 # A file, or one function of it.
@@ -40,5 +40,6 @@ def test_only_soaks_and_version_matrices_keep_an_oracle_out_of_make_test_all():
 def test_a_lack_of_time_spares_every_file_with_an_oracle():
     jobs = plan.integration_jobs(areas.load(), plan.RELEASE)
     required = {job.command[-2] for job in jobs if not job.may_be_dropped}
-    assert required == {job.command[-2] for job in jobs if left_out_oracles((ROOT / job.command[-2]).read_text(), True)}
+    judging = {job.command[-2] for job in jobs if left_out_oracles((ROOT / job.command[-2]).read_text(), True)}
+    assert required == judging | {f"integration/{file}" for file in PLAINLY_JUDGING}
     assert {"integration/postgresql/test_rewinds.py", "integration/proxy/web/test_auth.py"} <= required
